@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from pathlib import Path
 from typing import Any
 
@@ -344,6 +345,18 @@ def test_status_shows_the_lag_of_a_replica(processes: Processes) -> None:
     replica.resume()
     assert eventually(lambda: status_of(owner, "reports").lag_lsns == 0)
     assert status_of(replica, "reports").lag_ms == 0
+
+
+def test_the_lag_of_a_replica_counts_from_the_first_of_many_commits(processes: Processes) -> None:
+    owner, _ = processes.open(), processes.open(role="replica", name="reports")
+    first = owner.run("put(1, 1)")
+    assert eventually(lambda: status_of(owner, "reports").readable >= first)
+    owner.run("fault = db.faults.replica_failure('reports'); fault.__enter__(); put(1, 2)")
+    committed = time.time()
+    for _ in range(10):
+        owner.run("for balance in range(500): put(1, balance)")
+    elapsed_ms = (time.time() - committed) * 1000
+    assert status_of(owner, "reports").lag_ms >= elapsed_ms
 
 
 @pytest.mark.parametrize("how", ["failover", "exit", pytest.param("kill", marks=pytest.mark.crash)])

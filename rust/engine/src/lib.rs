@@ -71,8 +71,8 @@
 //!    reached [`EngineError::depends_on_lsn`].
 //! 5. Keep the GC horizon at or below [`Engine::oldest_read_point`]. Call [`Engine::sweep`], [`Engine::purge_tokens`]
 //!    and [`Engine::purge_changes`] periodically.
-//! 6. Let only one engine write a volume at a time ([`Role`]). The others apply its redo ([`Engine::apply`]). When the
-//!    volume's timeline changes, drop each engine or notify it ([`Engine::rejoin`], [`Engine::become_replica`]).
+//! 6. Let only one engine write a volume at a time ([`Role`]). The others follow its feed ([`Engine::follow_link`],
+//!    [`Engine::follow_mtr`]). When the volume's timeline changes, drop each engine or notify it ([`Engine::rebranch`]).
 //!
 //! # Layers
 //!
@@ -92,7 +92,7 @@
 //! | `spill` | sorted runs in temporary files |
 //! | `txn` | a transaction's snapshot, write buffer and read set; conflict detection |
 //! | `engine` | shared state, the commit lock, and the writer or replica role |
-//! | `failover` | replacing the writer by another instance of its process |
+//! | `instances` | the instances of one process: choosing a reader, and replacing the writer |
 //! | `catalog` | creating, altering, dropping and looking up tables |
 //! | `read` | point reads, cursors, locking reads and prefetching |
 //! | `index` | index maintenance, index reads and online builds |
@@ -121,9 +121,9 @@ mod ddl;
 mod draw;
 mod engine;
 mod error;
-mod failover;
 mod forwarding;
 mod index;
+mod instances;
 mod load;
 mod lock_wait;
 mod locks;
@@ -160,12 +160,12 @@ pub use ddl::{
 pub use draw::{AutoValueCall, AutoValueRequest, Draw, Drawn};
 pub use engine::blocking::is_blocking_commits;
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
+pub use engine::memory_link::{Delivery, MemoryLink, Redo};
 pub use engine::replica::{HandOver, Role};
 pub use engine::shared_ranges::{SHARED_RANGE_WORDS, SharedWords};
 pub use engine::upload::Upload;
 pub use engine::{Engine, EngineConfig, Prefetch};
 pub use error::{Attempt, DisplayCell, EngineError, ErrorClass, EvalFault, Stop};
-pub use failover::{InstanceSet, OldWriter, WriterFailover};
 pub use forwarding::admission::{Admission, FeedStart, LockClaims};
 pub use forwarding::follower::OldestReadPoints;
 pub use forwarding::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder};
@@ -180,6 +180,7 @@ pub use index::search::{
     EntryRange, KeySearch, SORTED_ENTRIES_MAX, SORTED_ENTRIES_PER_ROW, SearchCursor,
 };
 pub use index::vector::{LinkerVersion, Queued, RecordChange, VectorReader, VectorStep};
+pub use instances::{InstanceSet, OldWriter, WriterFailover};
 pub use load::{Load, LoadEntry, Repack};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
 pub use locks::forwarded::{ForwardedLocks, HeldLocks, LockChannel, LockReply, LockRequest};

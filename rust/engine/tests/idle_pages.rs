@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use aurora_engine::{Engine, EngineConfig, Mode, Table};
 use aurora_page::{DataType, Geometry, Schema, Value};
-use aurora_proto::Volume;
 use common::{Db, MemVolume, column, config, key};
 
 /// The test's clock advances by 10 µs for each commit, so this is 200 commits.
@@ -160,14 +159,12 @@ fn a_replica_that_reads_only_the_latest_rows_levels_off() {
     let fixture = Fixture::new(Some(IDLE_US));
     let volume = &fixture.db.volume;
     volume.advance_all();
-    let replica = Db::open(volume.clone(), fixture.db.config);
+    let mut replica = Db::open(volume.clone(), fixture.db.config);
+    replica.engine = (fixture.db.engine.replica(replica.config, "writer")).unwrap();
     let follow = |ids: Range<i64>| {
         for start in ids.step_by(50) {
-            let applied = volume.vdl();
             fixture.write(start..start + 50);
-            for redo in volume.redo_since(applied) {
-                replica.engine.apply(&redo);
-            }
+            assert!(replica.engine.follow_link(usize::MAX, |_| {}));
             fixture.read(&replica, start..start + 50);
         }
         replica.engine.cache_stats().pages

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use aurora_engine::{Engine, EngineError, Mode, Role, Stop, Table, Txn};
 use aurora_page::{Geometry, Lsn, Page, PageId, Value};
-use aurora_proto::{Next, RedoLog, Volume};
+use aurora_proto::Volume;
 use common::{Db, MemVolume, Random, config, people};
 use proptest::prelude::*;
 
@@ -31,7 +31,7 @@ enum Step {
     Arrive,
     /// The replica evicts all evictable pages.
     Evict,
-    /// The stream discards the redo that the replica has not applied, which forces a rejoin.
+    /// The writer commits until the feed's log evicts redo that the replica has not applied, which forces a rejoin.
     Forget,
 }
 
@@ -53,10 +53,6 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 struct Fixture {
     db: Db,
     replica: Engine<MemVolume>,
-    log: RedoLog,
-    /// The last LSN pushed to the redo stream, and the last one that the replica has consumed.
-    pushed: Lsn,
-    taken: Lsn,
     table: Arc<Table>,
     history: Vec<(Lsn, Model)>,
     late: Vec<(PageId, Page, Lsn)>,
@@ -65,7 +61,11 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Fixture {
-        let db = Db::new(Geometry::new(1024, 4096));
+        let small_log = aurora_engine::EngineConfig {
+            feed_log_bytes: 128 << 10,
+            ..config()
+        };
+        let db = Db::with(Geometry::new(1024, 4096), small_log);
         let table = db.create_table("people", people());
         db.volume.set_instant(false);
         db.volume.advance_all();
@@ -74,12 +74,9 @@ impl Fixture {
             idle_page_us: Some(20),
             ..config()
         };
-        let replica = db.engine.replica(config, "first", joined).unwrap();
+        let replica = db.engine.replica(config, "first").unwrap();
         Fixture {
-            log: RedoLog::new(1 << 30, joined),
             history: vec![(joined, Model::new())],
-            pushed: joined,
-            taken: joined,
             late: Vec::new(),
             views: Vec::new(),
             db,
@@ -131,29 +128,13 @@ impl Fixture {
         }
         let now = self.db.now();
         let commit = self.db.run(|e| e.commit(&mut txn, now, None)).unwrap();
-        for redo in self.db.volume.redo_since(self.pushed) {
-            self.pushed = redo.numbered.last;
-            self.log.push(redo);
-        }
         if commit.lsn > self.history.last().unwrap().0 {
             self.history.push((commit.lsn, model));
         }
     }
 
     fn follow(&mut self, count: usize) {
-        match self.log.next(self.taken, self.db.volume.vdl(), count) {
-            Next::Nothing => self.replica.advance(self.db.volume.vdl()),
-            Next::Rejoin(tip) => {
-                self.replica.rejoin(tip);
-                self.taken = tip;
-            }
-            Next::Apply(mtrs) => {
-                for redo in mtrs {
-                    self.replica.apply(&redo);
-                    self.taken = redo.numbered.last;
-                }
-            }
-        }
+        self.replica.follow_link(count, |_| {});
     }
 
     fn model_at(&self, at: Lsn) -> &Model {
@@ -205,7 +186,11 @@ impl Fixture {
                 }
             }
             Step::Evict => self.replica.evict_all(),
-            Step::Forget => self.log.restart(self.pushed),
+            Step::Forget => {
+                while !self.replica.link().has_gap() {
+                    self.write(self.history.len() as u64, 29);
+                }
+            }
         }
     }
 
@@ -263,13 +248,14 @@ impl Fixture {
         let now = self.db.now();
         let commit = self.serve(|e| e.commit(&mut txn, now, None)).unwrap();
         self.db.volume.advance_all();
+        // The new writer's own commits do not come back to it.
+        assert!(self.replica.link().next(commit.lsn, 1).is_none());
         self.history.push((commit.lsn, model));
         self.check(&self.begin());
         self.check_heads();
         // The old writer becomes a replica.
-        let at = self.db.volume.last_assigned_lsn();
-        self.db.engine.rejoin(at);
-        self.db.engine.become_replica("second", at);
+        self.db.engine.begin_following();
+        self.db.engine.set_writer("second");
         let refused = self.db.run(|e| e.begin(Mode::ReadWrite));
         assert!(
             matches!(refused, Err(EngineError::ReadOnlyInstance { writer }) if writer == "second")

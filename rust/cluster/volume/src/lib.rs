@@ -51,7 +51,7 @@
 //! | `options` | the options of an open, and their validation | |
 //! | `telemetry` | metrics and the event log | |
 //! | `node` | one storage node, its copies and the state of its link | |
-//! | `volume` | the commit path: group commit, WAL devices, the redo stream [8][9] | `ClusterVolume` |
+//! | `volume` | the commit path: group commit, WAL devices [8][9] | `ClusterVolume` |
 //! | `abandoned_pages` | a node's export and import of the pages that only abandoned timelines need | |
 //! | `remote` | the nodes of a distributed cluster, reached over the network | `Remote` |
 //! | `link` | the transports to the local or remote nodes | `NodeLink` |
@@ -68,7 +68,7 @@
 //! 4. The leader lock of the group commit.
 //! 5. A WAL device's `io`.
 //! 6. One of: the volume's writer, a node's copies, the LSN waiters, the lock waiters, the
-//!    completions, the redo stream. Nothing is called while one of these is held.
+//!    completions, the wake chain. Nothing is called while one of these is held.
 //!
 //! Readers never take 3 to 5. Only a timeline switch holds more, in this order: every device's `io`, the
 //! replicas' `applying`, the engine's commit lock, the volume's writer, then each node's copies in

@@ -1,17 +1,21 @@
-//! The feed: what engines in other processes must learn of each commit, in commit order.
+//! The feed: what other engines must learn of each commit, in commit order.
 //!
 //! An MTR enters the feed as soon as it has its LSNs. So a follower's writes can build on a commit that is not durable
-//! yet, as the writer's own do. Redo records identify only pages, so the feed adds the changed keys and tables. The
-//! sending engine is the *sequencer*, and each receiving engine is a *follower*.
+//! yet, as the writer's own do. The sending engine is the *sequencer*, and each receiving engine is a *follower*.
+//!
+//! The feed copies an MTR once. Replicas in this process get that copy over a [`MemoryLink`]. Other processes get it
+//! through the [`Subscriber`], with the changed keys and tables, because they cannot share the sequencer's.
 
+use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
-use aurora_page::{Lsn, ObjectId, PageId, Schema, VolumeId, wire};
-use aurora_proto::{AssignedLsns, Volume};
-use aurora_redo::{History, Mtr};
-use serde::{Deserialize, Serialize};
+use aurora_page::{Lsn, ObjectId, PageId, Schema, wire};
+use aurora_proto::Volume;
+use aurora_redo::History;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::engine::Engine;
+use crate::engine::memory_link::{FeedLog, MemoryLink, Redo};
 use crate::engine::shared_ranges::{SharedRanges, SharedWords};
 use crate::schema::counter::{CounterState, DraftCounter};
 use crate::schema::table::Table;
@@ -46,10 +50,8 @@ pub enum Update {
 /// An MTR with its LSNs, and the keys and tables that it changes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MtrUpdate {
-    /// The MTR's LSN range.
-    pub numbered: AssignedLsns,
-    pub(crate) origin: VolumeId,
-    pub(crate) mtr: Mtr,
+    #[serde(serialize_with = "write_redo", deserialize_with = "read_redo")]
+    redo: Arc<Redo>,
     pub(crate) keys: ChangedKeys,
     pub(crate) catalog: Vec<CatalogChange>,
     /// The tables whose auto-increment counters it sets. Followers must discard the values that they have drawn.
@@ -58,12 +60,23 @@ pub struct MtrUpdate {
     pub(crate) writer: Option<String>,
 }
 
-impl MtrUpdate {
-    /// Its commit time in microseconds.
-    pub fn time_us(&self) -> i64 {
-        self.mtr.time_us
-    }
+fn write_redo<S: Serializer>(redo: &Arc<Redo>, serializer: S) -> Result<S::Ok, S::Error> {
+    Redo::serialize(redo, serializer)
+}
 
+fn read_redo<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Arc<Redo>, D::Error> {
+    Redo::deserialize(deserializer).map(Arc::new)
+}
+
+impl Deref for MtrUpdate {
+    type Target = Redo;
+
+    fn deref(&self) -> &Redo {
+        &self.redo
+    }
+}
+
+impl MtrUpdate {
     /// The page and the LSN of each record.
     pub fn pages(&self) -> impl Iterator<Item = (PageId, Lsn)> {
         let records = self.mtr.records.iter().zip(self.numbered.base.0..);
@@ -126,10 +139,12 @@ impl StoredTable {
     }
 }
 
-/// The feed of a volume, which all its instances in one process share. It changes only under the commit lock.
+/// The feed of a volume, which all its instances in one process share. It is fed only under the commit lock.
 #[derive(Default)]
 pub(crate) struct Feed {
+    /// Whether the subscriber gets MTRs.
     on: AtomicBool,
+    pub log: Arc<FeedLog>,
     /// The name of the member that runs on the sequencer.
     own_name: OnceLock<String>,
     state: Mutex<State>,
@@ -180,23 +195,28 @@ impl Feed {
         self.state.lock().catalog_changed
     }
 
+    /// Takes in an MTR that has just been assigned its LSNs, if anybody needs it. The links get it at once, so that
+    /// they miss no MTR even if the engine crashes now. The result is for [`Feed::publish_mtr`].
+    #[inline]
+    pub fn add(&self, copy: impl FnOnce() -> Redo, log_bytes: usize) -> Option<Arc<Redo>> {
+        let (has_links, is_on) = (self.log.has_links(), self.is_on());
+        let redo = (has_links || is_on).then(|| Arc::new(copy()))?;
+        if has_links {
+            self.log.push(redo.clone(), log_bytes);
+        }
+        is_on.then_some(redo)
+    }
+
     /// Sends an MTR to the subscriber, with the keys, catalog changes and counter values recorded since the previous
     /// MTR. Returns the name of the follower that ran it.
-    pub fn publish_mtr(
-        &self,
-        numbered: AssignedLsns,
-        origin: VolumeId,
-        mtr: Mtr,
-    ) -> Option<String> {
+    pub fn publish_mtr(&self, redo: Arc<Redo>) -> Option<String> {
         let mut state = self.state.lock();
         if !state.catalog.is_empty() {
-            state.catalog_changed = numbered.last;
+            state.catalog_changed = redo.numbered.last;
         }
         let follower = state.writer.take();
         let update = MtrUpdate {
-            numbered,
-            origin,
-            mtr,
+            redo,
             keys: std::mem::take(&mut state.keys),
             catalog: std::mem::take(&mut state.catalog),
             reset_counters: std::mem::take(&mut state.reset_counters),
@@ -218,6 +238,7 @@ impl Feed {
     }
 
     pub fn publish_branch(&self, update: BranchUpdate) {
+        self.log.rebranch(update.at);
         let mut state = self.state.lock();
         if self.is_on() {
             state.catalog_changed = update.at;
@@ -231,6 +252,13 @@ impl Feed {
 }
 
 impl<V: Volume> Engine<V> {
+    /// Opens a link that delivers every later MTR, and returns it with the last LSN before them.
+    pub fn open_link(&self) -> (MemoryLink, Lsn) {
+        let link = MemoryLink::new(&self.feed.log);
+        let at = link.open(|| self.volume.last_assigned_lsn());
+        (link, at)
+    }
+
     /// Names the member that runs on this sequencer, for the write conflicts that its commits cause.
     pub fn set_own_member(&self, name: &str) {
         let _ = self.feed.own_name.set(name.to_owned());

@@ -6,6 +6,7 @@ pub(crate) mod counters;
 pub(crate) mod feed;
 pub(crate) mod hold;
 pub(crate) mod log_head;
+pub(crate) mod memory_link;
 pub(crate) mod ranges;
 pub(crate) mod replica;
 pub(crate) mod shared_ranges;
@@ -25,6 +26,7 @@ use crate::engine::counters::RowCounts;
 use crate::engine::feed::{BranchUpdate, Feed};
 use crate::engine::hold::Hold;
 use crate::engine::log_head::LogHead;
+use crate::engine::memory_link::{MemoryLink, Redo};
 use crate::engine::ranges::Ranges;
 use crate::engine::replica::{Role, RoleCell};
 use crate::engine::spilled_claims::SpilledClaims;
@@ -78,6 +80,8 @@ pub struct EngineConfig {
     pub combined_records: usize,
     /// The memory budget for recently changed keys, which conflict detection uses.
     pub conflict_bytes: u64,
+    /// The memory budget for the MTRs that the replicas in this process have yet to apply.
+    pub feed_log_bytes: usize,
     /// The latest commit time on any retained timeline. New commits get later times.
     pub last_time_us: i64,
     /// Whether the volume may have a change log or replay another cluster's. If false, the engine skips the catalog
@@ -100,6 +104,7 @@ impl Default for EngineConfig {
             staged_bytes: 4 * 1024 * 1024,
             combined_records: 4096,
             conflict_bytes: 16 * 1024 * 1024,
+            feed_log_bytes: 64 * 1024 * 1024,
             last_time_us: 0,
             replication: false,
             free_memory: || usize::MAX,
@@ -182,10 +187,10 @@ const SYSTEM_PINS_MAX: usize = 256;
 ///
 /// Lock order:
 ///
-/// 1. The lock of the large commit.
+/// 1. The lock of the large commit, or [`Engine::lock_following`].
 /// 2. The commit lock, or the lock of the pins.
-/// 3. One of: a pool shard, the definition cache, the read points, the sequences, the lock table, or a serializable
-///    transaction's read set. Nothing else is locked or called under these.
+/// 3. One of: a pool shard, the definition cache, the read points, the sequences, the lock table, the feed's log,
+///    or a serializable transaction's read set. Nothing else is locked or called under these.
 ///
 /// Readers never take the commit lock.
 pub struct Engine<V: Volume> {
@@ -202,6 +207,9 @@ pub struct Engine<V: Volume> {
     pub(crate) points: ReadPoints,
     pub(crate) locks: Arc<Locks>,
     pub(crate) feed: Arc<Feed>,
+    /// Open while this engine is a replica of a writer in the same process.
+    link: MemoryLink,
+    following: Mutex<()>,
     hold: Arc<Hold>,
     /// See [`Engine::leave`].
     pub(crate) has_left: Arc<AtomicBool>,
@@ -300,18 +308,14 @@ impl<V: Volume> Engine<V> {
         Ok(made)
     }
 
-    /// Creates a replica of this engine's volume, whose writer is named `writer`. The replica must receive every MTR
-    /// after `joined`, and none before.
-    pub fn replica(
-        &self,
-        config: EngineConfig,
-        writer: &str,
-        joined: Lsn,
-    ) -> Result<Engine<V>, EngineError> {
+    /// Creates a replica with an empty cache, which follows this engine's feed. The writer's name is `writer`.
+    pub fn replica(&self, config: EngineConfig, writer: &str) -> Result<Engine<V>, EngineError> {
         let role = Role::Replica {
             writer: writer.into(),
         };
+        // Read the VDL first. Later it could cover MTRs that the link has yet to deliver.
         let readable = self.volume.vdl();
+        let (link, joined) = self.open_link();
         let known = SharedState {
             points: self.points.clone(),
             names: self.names.clone(),
@@ -322,7 +326,8 @@ impl<V: Volume> Engine<V> {
             hold: self.hold.clone(),
             has_left: self.has_left.clone(),
         };
-        let made = Engine::with(self.volume.clone(), config, role, known, (joined, readable))?;
+        let mut made = Engine::with(self.volume.clone(), config, role, known, (joined, readable))?;
+        made.link = link;
         made.pool.join(&self.pool);
         if let Some(store) = self.spill_store.get() {
             made.set_spill_store(store.clone());
@@ -355,6 +360,8 @@ impl<V: Volume> Engine<V> {
         Ok(Engine {
             pins: Mutex::new(Pins::new(pool.clone())),
             sequences: Mutex::default(),
+            link: MemoryLink::new(&feed.log),
+            following: Mutex::default(),
             pool,
             system: System::new(geometry)?,
             volume,
@@ -712,10 +719,10 @@ impl<V: Volume> Engine<V> {
             if edit.work.is_empty() {
                 return Ok((made, None));
             }
-            let mtr = self.feed.is_on().then(|| edit.work.mtr(time_us));
-            let mtr = mtr.transpose()?;
-            let numbered = edit.work.append(&*self.volume, time_us)?;
-            feed_update = mtr.map(|mtr| (numbered, mtr));
+            let numbered = edit.work.append(&*self.volume, time_us, |numbered, mtr| {
+                let copy = || Redo::new(numbered, self.volume.origin(), mtr());
+                feed_update = self.feed.add(copy, self.config.feed_log_bytes);
+            })?;
             *last_time_us = time_us;
             counts.add(&edit.counted);
             if let Some(head) = log.as_mut() {
@@ -741,10 +748,11 @@ impl<V: Volume> Engine<V> {
         };
         if let Some(commit) = commit {
             on_commit(conflicts, commit.lsn, &made);
-            if let Some((numbered, mtr)) = feed_update
-                && let Some(writer) = self.feed.publish_mtr(numbered, self.volume.origin(), mtr)
-            {
-                conflicts.note_writer(numbered, writer);
+            if let Some(redo) = feed_update {
+                let numbered = redo.numbered;
+                if let Some(writer) = self.feed.publish_mtr(redo) {
+                    conflicts.note_writer(numbered, writer);
+                }
             }
             // From here on transactions begin after this commit: all its pages are in the pool.
             self.published.store(commit.lsn.0, Ordering::Release);

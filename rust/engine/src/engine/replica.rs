@@ -11,11 +11,12 @@
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, PageId, inject_bug, mark, skip_if_bug};
-use aurora_proto::{Next, Redo, Volume};
+use aurora_proto::Volume;
 use aurora_redo::{History, Op, Record};
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
 
+use crate::engine::memory_link::{Delivery, MemoryLink, Redo};
 use crate::engine::{CommitState, Engine};
 use crate::error::{Attempt, EngineError};
 use crate::sync::RwLock;
@@ -220,11 +221,27 @@ impl<V: Volume> Engine<V> {
         self.role.set(Role::Crashed);
     }
 
-    /// Turns an engine whose state is exactly at `at` into a replica.
-    pub fn become_replica(&self, writer: &str, at: Lsn) {
+    /// Lets a retired writer follow the feed from the log's end. Its successor must not write before this.
+    pub fn begin_following(&self) {
+        let at = self.link.open(|| self.volume.last_assigned_lsn());
         self.pool.lower_floor(at);
         self.published.store(at.0, Ordering::Release);
-        self.set_writer(writer);
+    }
+
+    /// The link over which this engine follows a writer in the same process. It is closed in any other engine.
+    pub fn link(&self) -> &MemoryLink {
+        &self.link
+    }
+
+    /// The age of the oldest durable commit that waits on this engine's link.
+    pub fn link_lag_us(&self, now_us: i64) -> i64 {
+        let vdl = self.volume.vdl();
+        self.link.lag_us(self.published(), vdl, now_us)
+    }
+
+    /// Keeps [`Engine::follow_link`] from running while the guard lives.
+    pub fn lock_following(&self) -> impl Sized {
+        self.following.lock()
     }
 
     /// Lets a follower accept read-write transactions, which it forwards to the sequencer.
@@ -239,13 +256,8 @@ impl<V: Volume> Engine<V> {
         });
     }
 
-    /// Restarts a replica with an empty cache. It will receive only the redo after `joined`.
-    pub fn rejoin(&self, joined: Lsn) {
-        self.pool.restart(joined);
-    }
-
     /// Switches a replica's timeline during its writer's [`Engine::rebranch`]. The cache is dropped, and new readers
-    /// read at the branch point `at`.
+    /// read at the branch point `at`. The caller holds [`Engine::lock_following`] throughout.
     pub fn rebranch_follower(&self, history: &Arc<History>, at: Lsn) {
         self.pool.rebranch(self.branch() + 1, history, None, at);
         self.published.store(at.0, Ordering::Release);
@@ -253,8 +265,8 @@ impl<V: Volume> Engine<V> {
 
     /// Applies one MTR to the cached pages, and then makes it visible to readers. Returns the number of pages changed.
     /// The caller passes each MTR once, in order, and only after storage can serve its pages.
-    pub fn apply(&self, redo: &Redo) -> usize {
-        self.pool.prepare_for(&redo.mtr().records, redo.time_us());
+    pub(crate) fn apply(&self, redo: &Redo) -> usize {
+        self.pool.prepare_for(&redo.mtr.records, redo.time_us());
         let mut by_page: SmallVec<[(PageId, SmallVec<[Record; 2]>); 4]> = SmallVec::new();
         let mut index_of_page = FxHashMap::default();
         let mut replaced = FxHashSet::default();
@@ -288,44 +300,51 @@ impl<V: Volume> Engine<V> {
         changed
     }
 
-    /// Takes a replica's next step in the redo stream, and returns whether anything has changed.
+    /// Applies up to `count_max` MTRs from a replica's link, and returns whether anything has changed.
     ///
-    /// `on_progress` is called with each LSN that the replica reaches. Its second argument is the applied MTR and the number
-    /// of pages changed, or `None` if the replica skipped ahead with an empty cache.
-    pub fn follow_redo(
+    /// `on_progress` gets each applied MTR and the number of pages changed, or `None` if the replica has skipped ahead
+    /// with an empty cache.
+    pub fn follow_link(
         &self,
-        next: Next,
-        vdl: Lsn,
-        mut on_progress: impl FnMut(Lsn, Option<(&Redo, usize)>),
+        count_max: usize,
+        mut on_progress: impl FnMut(Option<(&Redo, usize)>),
     ) -> bool {
-        match next {
-            Next::Nothing => {
-                // The replica has applied all redo up to the VDL.
-                let has_advanced = self.readable() < vdl;
-                self.advance(vdl);
+        let _following = self.following.lock();
+        let is_replica = matches!(*self.role.role.read(), Role::Replica { .. });
+        let next = is_replica.then(|| self.link.next(self.volume.vdl(), count_max));
+        match next.flatten() {
+            None => return false,
+            Some(Delivery::UpTo(lsn)) => {
+                let has_advanced = self.readable() < lsn;
+                self.advance(lsn);
                 return has_advanced;
             }
-            Next::Rejoin(tip) => {
-                self.rejoin(tip);
-                on_progress(tip, None);
+            Some(Delivery::Gap(tip)) => {
+                self.pool.restart(tip);
+                on_progress(None);
+                self.link.consume(tip);
             }
-            Next::Apply(mtrs) => {
+            Some(Delivery::Mtrs(mtrs)) => {
                 for redo in &mtrs {
-                    on_progress(redo.numbered.last, Some((redo, self.apply(redo))));
+                    on_progress(Some((redo, self.apply(redo))));
                 }
+                self.link.consume(self.published());
             }
         }
         true
     }
 
     /// Lets readers read up to `applied`. All redo at or below that LSN must have been applied.
-    pub fn advance(&self, applied: Lsn) {
+    fn advance(&self, applied: Lsn) {
         self.published.fetch_max(applied.0, Ordering::AcqRel);
     }
 
     /// Promotes a replica that has applied the whole log, which must end at the VDL. Without a handover the recent
     /// changes are unknown, so open transactions fail whenever a conflict cannot be ruled out.
     pub fn promote(&self, handover: Option<HandOver>, last_time_us: i64) {
+        // A step that is under way must end first, or it could apply this engine's own commits a second time.
+        let _following = self.following.lock();
+        self.link.close();
         let mut committing = self.committing.lock();
         let at = self.volume.vdl();
         let last_time_us = committing.last_time_us.max(last_time_us);

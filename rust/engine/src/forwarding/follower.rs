@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use aurora_page::{Lsn, Page, PageId};
-use aurora_proto::{Redo, Volume};
+use aurora_proto::Volume;
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::table_of;
@@ -53,11 +53,11 @@ impl<V: Volume> Engine<V> {
         for id in &update.reset_counters {
             self.sequences.lock().note_reset(*id, lsn);
         }
-        if let Some(writer) = update.writer {
+        if let Some(writer) = update.writer.take() {
             conflicts.note_writer(update.numbered, writer);
         }
         self.note_oldest_reader();
-        Ok(self.apply(&Redo::new(update.numbered, update.origin, update.mtr)))
+        Ok(self.apply(&update))
     }
 
     /// Moves this follower to a new timeline, for example after a backtrack. The `switch` callback must set the

@@ -3,7 +3,6 @@
 //! A commit only appends its frame to each member's queue. The queue is sent with the next reply to that member, or at
 //! a tick. Idle members therefore add no system calls to a commit.
 
-use std::collections::VecDeque;
 use std::ops::Deref;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -30,8 +29,6 @@ use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// A member's queue that exceeds this size is sent at the next tick, without waiting for a heartbeat.
 const QUEUE_BYTES_DUE: usize = 128 << 10;
-/// The number of recent commit timestamps kept to compute replica lag.
-const COMMIT_TIMES_MAX: usize = 4096;
 
 /// The sizes from which a member or a commit must not hold up the others.
 #[derive(Clone, Copy, Debug)]
@@ -157,26 +154,11 @@ impl<X> Peer<X> {
 struct Feed<X> {
     peers: Vec<Arc<Peer<X>>>,
     publisher: Publisher<Frame>,
-    commit_times: VecDeque<(Lsn, i64)>,
 }
 
 impl<X> Feed<X> {
     fn needs_frames(&self) -> bool {
         self.publisher.keeps_frames() || self.peers.iter().any(|peer| !peer.is_own)
-    }
-
-    fn record(&mut self, update: &Update, frame: Option<&Frame>) {
-        (self.publisher).publish(update, frame.map(|frame| (frame, frame.len())));
-        match update {
-            Update::Mtr(mtr) => {
-                if self.commit_times.len() == COMMIT_TIMES_MAX {
-                    self.commit_times.pop_front();
-                }
-                (self.commit_times).push_back((mtr.numbered.last, mtr.time_us()));
-            }
-            Update::Branch(_) => self.commit_times.clear(),
-            Update::Hold(_) => {}
-        }
     }
 
     fn queue_durable(&self, peer: &Peer<X>, ticket: u64) {
@@ -217,7 +199,6 @@ impl<X: Send + Sync + 'static> Hub<X> {
             feed: Mutex::new(Feed {
                 peers: Vec::new(),
                 publisher: Publisher::new(advance),
-                commit_times: VecDeque::new(),
             }),
             config,
         })
@@ -447,14 +428,9 @@ impl<X> Hub<X> {
         }
     }
 
-    /// Returns the lag of a replica that has reached `readable`: the distance in LSNs, and the timestamp of the oldest
-    /// durable commit that it has not applied.
-    pub fn replica_lag(&self, readable: Lsn) -> (u64, Option<i64>) {
-        let feed = self.feed.lock();
-        let (durable, times) = (feed.publisher.durable(), &feed.commit_times);
-        let next = times.get(times.partition_point(|(lsn, _)| *lsn <= readable));
-        let next = next.filter(|(lsn, _)| *lsn <= durable);
-        (durable.0.saturating_sub(readable.0), next.map(|it| it.1))
+    /// The durable LSN that members have been told, or will be next.
+    pub fn durable(&self) -> Lsn {
+        self.feed.lock().publisher.durable()
     }
 }
 
@@ -467,7 +443,6 @@ impl<X: Send + Sync> Subscriber for Hub<X> {
     fn start(&self, at: Lsn, branch: u64) {
         (self.config.note_activity)();
         let mut feed = self.feed.lock();
-        feed.commit_times.clear();
         (feed.publisher).start(at, branch.wrapping_add(self.config.branch_offset));
     }
 
@@ -484,7 +459,7 @@ impl<X: Send + Sync> Subscriber for Hub<X> {
         let ToMember::Feed(update) = message else {
             return;
         };
-        feed.record(&update, frame.as_ref());
+        (feed.publisher).publish(&update, frame.as_ref().map(|frame| (frame, frame.len())));
         let limit = self.config.limits.queue_bytes;
         for peer in feed.peers.iter().filter(|peer| !peer.is_own) {
             let waiting = frame.clone().map(|frame| peer.queue(frame));

@@ -456,19 +456,13 @@ impl<'p> MtrBuilder<'p> {
             .map(|draft| (&draft.page, draft.before.as_deref()))
     }
 
-    /// The records so far, as an MTR.
-    pub fn mtr(&mut self, time_us: i64) -> Attempt<Mtr> {
-        self.end_run()?;
-        let records = self.records.clone();
-        Ok(Mtr { records, time_us })
-    }
-
-    /// Appends the records to the volume, which assigns their LSNs, and publishes the drafts as heads. If the volume
-    /// rejects the MTR, nothing changes.
+    /// Appends the records to the volume, which assigns their LSNs, and publishes the drafts as heads. In between,
+    /// `on_numbered` can copy the MTR. If the volume rejects the MTR, nothing changes.
     pub fn append<V: Volume + ?Sized>(
         &mut self,
         volume: &V,
         time_us: i64,
+        on_numbered: impl FnOnce(AssignedLsns, &dyn Fn() -> Mtr),
     ) -> Attempt<AssignedLsns> {
         let append: fn(&V, Mtr) -> _ = V::append;
         inject_bug!(CommitInTwoParts => let append = |volume: &V, mtr: Mtr| append_in_two(volume, mtr.len() / 2, mtr));
@@ -476,8 +470,14 @@ impl<'p> MtrBuilder<'p> {
             let cuts = |it: &MtrRecord| matches!(Op::parse(&it.op), Ok(Op::LeafTruncate { .. }));
             append_in_two(volume, mtr.records.iter().position(cuts).map_or(0, |at| at + 1), mtr)
         });
-        let numbered = append(volume, self.mtr(time_us)?)
+        self.end_run()?;
+        let mtr = || Mtr {
+            records: self.records.clone(),
+            time_us,
+        };
+        let numbered = append(volume, mtr())
             .map_err(|refused| rejection_error(refused, volume, self.records.len() as u64))?;
+        on_numbered(numbered, &mtr);
         self.publish(numbered, volume.vdl(), time_us);
         Ok(numbered)
     }

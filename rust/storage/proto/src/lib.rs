@@ -53,7 +53,6 @@
 //! | [`manifest`], [`codec`] | the cluster's metadata, changed by compare-and-swap (CAS) [4] |
 //! | `feature_level` | which releases can open a volume |
 //! | `timelines` | the compact encoding of a manifest's timelines |
-//! | [`replica`] | the redo stream from a writer to its replicas |
 //! | `tails` | log-only copies |
 //! | `spread` | volumes with more than six nodes |
 //! | `released` | protection groups that are no longer used |
@@ -77,7 +76,6 @@ pub mod quorum;
 pub mod reads;
 pub mod recovery;
 mod released;
-pub mod replica;
 mod replicate;
 mod spread;
 mod tails;
@@ -102,7 +100,6 @@ pub use points::Points;
 pub use quorum::{NodeId, NodeSet, Quorum};
 pub use reads::ReadRouter;
 pub use recovery::{Job, Plan, Recovery, RecoveryError, Replacement};
-pub use replica::{Next, Redo, RedoLog};
 pub use tails::full_copies_complete_lsn;
 pub use volume::{AssignedLsns, Refused, Volume};
 pub use writer::{PgStart, Writer, WriterStart};

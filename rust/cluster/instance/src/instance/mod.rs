@@ -1,5 +1,6 @@
 //! One instance of a cluster: an engine with its own cache, writer or replica.
 
+mod following;
 pub mod lock_wait;
 pub(crate) mod prefetch;
 pub mod promotions;
@@ -15,11 +16,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use aurora_engine::{Engine, Role};
+use aurora_engine::{Engine, EngineConfig};
 use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::wall_us;
 use aurora_os::util::waiters::{Parker, Waiters};
 use aurora_page::Lsn;
-use parking_lot::{Mutex, MutexGuard};
+use aurora_volume::options::OpenOptions;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::instance::volume::InstanceVolume;
@@ -39,6 +42,21 @@ pub struct InstanceSpec {
     /// The instance class: one of [`aurora_control::CLASSES`], or an Amazon name such as `db.r6g.large`. A larger class
     /// has a larger buffer pool.
     pub class: String,
+}
+
+/// The configuration of an instance's engine, whose buffer pool has `cache_bytes`.
+pub fn engine_config(options: &OpenOptions, cache_bytes: u64) -> EngineConfig {
+    let defaults = EngineConfig::default();
+    EngineConfig {
+        cache_bytes,
+        idle_page_us: options.idle_page_us(),
+        conflict_bytes: options.conflict_bytes,
+        feed_log_bytes: defaults.feed_log_bytes.min(aurora_memory::limit() / 16),
+        tx_spill_bytes: options.transaction_spill_bytes,
+        replication: true,
+        free_memory: aurora_memory::free_for_commit,
+        ..defaults
+    }
 }
 
 /// Recent replica lags: the time from a commit's LSN assignment until it is visible on the replica.
@@ -84,10 +102,6 @@ pub struct Instance {
     pub id: u64,
     spec: InstanceSpec,
     engine: Engine<InstanceVolume>,
-    /// The position in the redo stream. Everything up to it has been applied or skipped.
-    taken: AtomicU64,
-    /// Held by whoever applies redo: the instance's thread, or a failover that cannot wait for it.
-    pub(crate) applying: Mutex<()>,
     waiters: Waiters,
     lags: Mutex<LagSamples>,
     mtrs: AtomicU64,
@@ -95,7 +109,8 @@ pub struct Instance {
     rejoins: AtomicU64,
     connections: AtomicUsize,
     removed: AtomicBool,
-    has_thread: AtomicBool,
+    /// How many threads were started to follow its link. Only the latest one runs.
+    threads_started: AtomicU64,
     paused: AtomicBool,
     /// An injected fault that blocks redo from the writer.
     redo_blocked: AtomicBool,
@@ -111,19 +126,12 @@ impl Deref for Instance {
 }
 
 impl Instance {
-    /// Wraps `engine`, whose position in the redo stream is `joined`.
-    pub fn new(
-        id: u64,
-        spec: InstanceSpec,
-        engine: Engine<InstanceVolume>,
-        joined: Lsn,
-    ) -> Instance {
+    /// Wraps `engine`.
+    pub fn new(id: u64, spec: InstanceSpec, engine: Engine<InstanceVolume>) -> Instance {
         Instance {
             id,
             spec,
             engine,
-            taken: AtomicU64::new(joined.0),
-            applying: Mutex::default(),
             waiters: Waiters::default(),
             lags: Mutex::default(),
             mtrs: AtomicU64::new(0),
@@ -131,7 +139,7 @@ impl Instance {
             rejoins: AtomicU64::new(0),
             connections: AtomicUsize::new(0),
             removed: AtomicBool::new(false),
-            has_thread: AtomicBool::new(false),
+            threads_started: AtomicU64::new(0),
             paused: AtomicBool::new(false),
             redo_blocked: AtomicBool::new(false),
         }
@@ -157,11 +165,6 @@ impl Instance {
         &self.spec
     }
 
-    /// Keeps redo from being applied to this instance while the guard lives.
-    pub fn lock_applying(&self) -> MutexGuard<'_, ()> {
-        self.applying.lock()
-    }
-
     /// Views and transactions that are open through an endpoint of this instance.
     pub fn connections(&self) -> usize {
         self.connections.load(Ordering::Relaxed)
@@ -174,16 +177,8 @@ impl Instance {
 
     pub(crate) fn remove(&self) {
         self.removed.store(true, Ordering::Release);
+        self.link().close();
         self.waiters.wake_all();
-    }
-
-    /// Whether the instance has a thread for applying redo, even an idle one.
-    pub fn has_thread(&self) -> bool {
-        self.has_thread.load(Ordering::Acquire)
-    }
-
-    pub(crate) fn set_thread(&self, runs: bool) {
-        self.has_thread.store(runs, Ordering::Release);
     }
 
     /// Pauses or resumes applying redo, to simulate a slow replica in tests.
@@ -200,22 +195,12 @@ impl Instance {
         self.redo_blocked.store(redo_blocked, Ordering::Release);
     }
 
-    /// The position in the redo stream.
-    pub(crate) fn taken(&self) -> Lsn {
-        Lsn(self.taken.load(Ordering::Acquire))
-    }
-
-    /// Advances the position in the redo stream. The caller holds `applying`.
-    pub fn set_redo_position(&self, upto: Lsn) {
-        self.taken.store(upto.0, Ordering::Release);
-    }
-
-    /// Records an applied MTR and its lag.
+    /// Records that an MTR with the commit time `time_us` has changed this many cached pages.
     #[inline]
-    pub fn applied(&self, pages: usize, lag_us: i64) {
+    pub fn applied(&self, pages: usize, time_us: i64) {
         self.mtrs.fetch_add(1, Ordering::Relaxed);
         self.pages.fetch_add(pages as u64, Ordering::Relaxed);
-        let lag_us = u32::try_from(lag_us.max(0)).unwrap_or(u32::MAX);
+        let lag_us = u32::try_from((wall_us() - time_us).max(0)).unwrap_or(u32::MAX);
         self.lags.lock().add(lag_us);
     }
 
@@ -238,11 +223,6 @@ impl Instance {
     /// here.
     pub fn lag_us(&self, percent: usize) -> u32 {
         self.lags.lock().percentile(percent)
-    }
-
-    /// Wakes the readers whose LSNs are now visible.
-    pub(crate) fn wake_readers(&self) {
-        self.waiters.advance(self.readable(), false);
     }
 
     /// Wakes all waiters, so that they recheck the instance's state.
@@ -297,11 +277,6 @@ impl Instance {
         Error::InstanceGone {
             instance: self.name().to_owned(),
         }
-    }
-
-    /// Whether the instance would answer a heartbeat.
-    pub fn is_responsive(&self) -> bool {
-        !matches!(self.role(), Role::Crashed)
     }
 }
 

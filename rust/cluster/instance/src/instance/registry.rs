@@ -156,7 +156,7 @@ impl Registry {
 
 impl Instances {
     /// Starts the replicas that belong to the cluster. One that cannot be started is missing until the next open.
-    pub fn start_persistent_replicas(self: &Arc<Self>) {
+    pub fn start_persistent_replicas(&self) {
         let _changing = self.changing.lock();
         for spec in self.registry.replicas() {
             let name = spec.name.clone();

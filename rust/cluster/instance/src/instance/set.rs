@@ -1,47 +1,35 @@
 //! The instances of an open cluster: one writer, up to fifteen replicas that follow it.
-//!
-//! ```text
-//!   writer ── append ──> volume ──> stream ──> replica's thread ──> updates cached pages, then its read point
-//!                          '── VDL advances: one sleeping replica is woken, and wakes the next
-//! ```
-//! A replica's thread can delay the writer only through the stream's lock, which it holds to copy a few pointers.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use aurora_control::load_balancing::{self, Reader};
 use aurora_control::{CLASSES, Candidate, TIER_MAX, class_rank};
-use aurora_engine::{EngineConfig, EngineError, Role};
-use aurora_os::error::{Error, Result};
+use aurora_engine::{EngineError, InstanceSet};
+use aurora_os::error::{AtPath, Error, Result};
 use aurora_os::util::clock::wall_us;
-use aurora_os::util::helpers::spawn_named;
 use aurora_os::util::waiters::{Parker, Waiters};
 use aurora_page::Lsn;
-use aurora_proto::Volume;
 use aurora_volume::options::REPLICAS_MAX;
 use aurora_volume::storage::Storage;
 use aurora_volume::telemetry::events::Events;
 use aurora_volume::volume::ClusterVolume;
-use aurora_volume::volume::redo_stream::Follower;
 use parking_lot::{Mutex, RwLock};
 
 use crate::instance::lock_wait::LockWaiters;
 use crate::instance::prefetch::Prefetcher;
 use crate::instance::registry::Registry;
+use crate::instance::volume::InstanceVolume;
 use crate::instance::warmup::Warmup;
-use crate::instance::{Instance, InstanceSpec};
+use crate::instance::{Instance, InstanceSpec, engine_config};
 use crate::scan_cache::ScanCache;
 
 /// The default instance class. Its buffer pool has the configured size, from which the other classes are scaled.
 pub const CLASS_DEFAULT: &str = "large";
 /// The tier of an instance unless the caller says otherwise.
 pub const TIER_DEFAULT: u8 = 1;
-/// The maximum number of MTRs that a replica reads from the redo stream in one batch.
-const REDO_BATCH_MTRS: usize = 64;
 /// How often a waiting thread checks whether it should stop.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long an operation waits for a new writer during a failover.
@@ -136,7 +124,7 @@ impl Instances {
     }
 
     /// Marks an instance as removed. Its open views can still read.
-    pub fn remove(&self, instance: &Arc<Instance>) {
+    fn remove(&self, instance: &Arc<Instance>) {
         instance.remove();
         let mut removed = self.removed.lock();
         removed.retain(|left| left.strong_count() > 0);
@@ -162,10 +150,6 @@ impl Instances {
         let all = self.all();
         let found = all.iter().find(|instance| instance.name() == name);
         found.cloned().ok_or_else(|| unknown_instance(name, &all))
-    }
-
-    pub(crate) fn next_id(&self) -> u64 {
-        self.next_id.fetch_add(1, Ordering::Relaxed)
     }
 
     /// The oldest read point that any instance needs (Aurora's protection group minimum read point LSN).
@@ -321,72 +305,51 @@ impl Instances {
         Ok(InstanceSpec { name, tier, class })
     }
 
-    /// Returns the engine configuration for a replica of the given instance class.
-    fn config(&self, class: &str) -> EngineConfig {
-        EngineConfig {
-            cache_bytes: cache_bytes(class, self.storage.options.replica_cache_bytes()),
-            idle_page_us: self.storage.options.idle_page_us(),
-            tx_spill_bytes: self.storage.options.transaction_spill_bytes,
-            replication: true,
-            free_memory: aurora_memory::free_for_commit,
-            ..EngineConfig::default()
-        }
+    /// Creates a replica with an empty cache, which has no thread and is not listed.
+    fn new_replica(&self, spec: InstanceSpec) -> Result<Arc<Instance>> {
+        let (writer, options) = (self.writer(), &self.storage.options);
+        let cache_bytes = cache_bytes(&spec.class, options.replica_cache_bytes());
+        let engine = writer.replica(engine_config(options, cache_bytes), writer.name())?;
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let instance = Arc::new(Instance::new(id, spec, engine));
+        self.prefetcher.serve(&instance);
+        instance.set_excerpt_source(self.storage.fetcher.excerpts(&self.volume));
+        Ok(instance)
     }
 
-    /// Creates a replica with an empty cache, subscribed at the current end of the redo stream. The caller must start
-    /// its thread.
-    pub fn follower(&self, spec: InstanceSpec) -> Result<Arc<Instance>> {
-        let id = self.next_id();
-        let writer = self.writer();
-        let joined = self.volume.join_stream(id);
-        let made = writer.replica(self.config(&spec.class), writer.name(), joined);
-        match made {
-            Ok(engine) => {
-                let instance = Arc::new(Instance::new(id, spec, engine, joined));
-                self.prefetcher.serve(&instance);
-                instance.set_excerpt_source(self.storage.fetcher.excerpts(&self.volume));
-                Ok(instance)
-            }
-            Err(error) => {
-                self.volume.stream.leave(id);
-                Err(error.into())
-            }
-        }
-    }
-
-    /// Starts the thread that applies redo to a replica.
-    pub fn start_following(self: &Arc<Self>, instance: &Arc<Instance>) -> Result<()> {
-        let (instances, followed) = (self.clone(), instance.clone());
-        let body = move || {
-            let run = catch_unwind(AssertUnwindSafe(|| instances.run_instance(&followed)));
-            if run.is_err() {
-                // Mark the instance as crashed, so that the failure detector finds it.
-                followed.crash();
-            }
-            instances.volume.stream.leave(followed.id);
-            followed.set_thread(false);
-        };
-        let thread = spawn_named("aurora-replica", body);
-        let thread = thread.map_err(|source| {
-            self.volume.stream.leave(instance.id);
-            Error::io(Path::new("a replica's thread"), source)
-        })?;
-        instance.set_thread(true);
-        self.join_later(thread);
+    /// Starts the thread that applies the feed to a replica.
+    pub fn start_following(&self, replica: &Arc<Instance>) -> Result<()> {
+        let thread = replica.spawn_follower(&self.storage);
+        self.join_later(thread.at_path(Path::new("a replica's thread"))?);
         Ok(())
     }
 
     /// Starts a replica. The caller holds `changing`.
-    pub(crate) fn start_replica(self: &Arc<Self>, spec: ReplicaSpec) -> Result<Arc<Instance>> {
-        let spec = self.check_spec(spec)?;
-        let instance = self.follower(spec)?;
+    pub(crate) fn start_replica(&self, spec: ReplicaSpec) -> Result<Arc<Instance>> {
+        let instance = self.new_replica(self.check_spec(spec)?)?;
         self.start_following(&instance)?;
         self.put(instance.clone(), None);
         Ok(instance)
     }
 
+    /// Replaces a crashed replica or a fenced writer by a replica of the same name. The caller holds `changing`.
+    pub fn restart_as_replica(&self, old: &Arc<Instance>) -> Result<()> {
+        let again = self.new_replica(old.spec().clone())?;
+        // If no thread can be started, the failure detector tries again later.
+        let started = self.start_following(&again).inspect_err(|_| again.crash());
+        self.put(again, Some(old.id));
+        self.discard(old);
+        started
+    }
+
+    /// Removes an instance that another one replaces, and has its cached pages loaded again.
+    pub fn discard(&self, old: &Arc<Instance>) {
+        self.remove(old);
+        self.warmup.inherit(old);
+    }
+
     /// Adds a replica. If `kept` is true, it is stored in the manifest. Otherwise it lasts until the cluster closes.
-    pub fn add_replica(self: &Arc<Self>, spec: ReplicaSpec, kept: bool) -> Result<Arc<Instance>> {
+    pub fn add_replica(&self, spec: ReplicaSpec, kept: bool) -> Result<Arc<Instance>> {
         // Check before locking `changing`. This may wait for a manifest write, which must not block a failover.
         self.check_region(spec.region.as_deref())?;
         let changing = self.changing.lock();
@@ -415,7 +378,6 @@ impl Instances {
         }
         self.drop_replica(instance.id);
         self.remove(&instance);
-        self.volume.stream.leave(instance.id);
         self.storage
             .events
             .note("replica removed", name, None, None);
@@ -425,73 +387,11 @@ impl Instances {
         Ok(())
     }
 
-    /// The main loop of an instance's redo thread. It idles while the instance is the writer, and resumes after a
-    /// demotion.
-    fn run_instance(&self, instance: &Arc<Instance>) {
-        self.volume.stream.run(Follower {
-            vdl: &|| self.volume.vdl(),
-            should_continue: &|| {
-                !self.storage.is_closed() && !instance.is_removed() && instance.is_responsive()
-            },
-            follow: &|| !instance.is_paused() && self.follow(instance, REDO_BATCH_MTRS),
-            may_sleep: &|| {
-                instance.is_paused()
-                    || instance.is_writer()
-                    || instance.readable() >= self.volume.vdl()
-            },
-        });
-    }
-
-    /// Applies pending redo. Returns false if there was none.
-    pub fn follow(&self, instance: &Instance, count_max: usize) -> bool {
-        let _applying = instance.applying.lock();
-        if !matches!(instance.role(), Role::Replica { .. }) {
-            return false;
-        }
-        let vdl = self.volume.vdl();
-        let next = self.volume.stream.next(instance.taken(), vdl, count_max);
-        let worked = instance.follow_redo(next, vdl, |lsn, applied| {
-            instance.set_redo_position(lsn);
-            match applied {
-                Some((redo, pages)) => instance.applied(pages, wall_us() - redo.time_us()),
-                None => instance.rejoined(),
-            }
-        });
-        if worked {
-            self.volume.stream.took(instance.id, instance.taken());
-            instance.wake_readers();
-        }
-        worked
-    }
-
-    /// How far an instance is behind, in microseconds: the age of the oldest durable commit that it has not applied.
-    pub fn lag_us(&self, instance: &Instance) -> i64 {
-        let behind = self
-            .volume
-            .stream
-            .behind(instance.taken(), self.volume.vdl());
-        match behind {
-            Some(time_us) if !instance.is_writer() => (wall_us() - time_us).max(0),
-            _ => 0,
-        }
-    }
-
     /// Picks an instance of `among` for a read, or the writer if none is usable.
     pub fn reader(&self, among: &[Arc<Instance>]) -> Arc<Instance> {
-        let readers: Vec<_> = among
-            .iter()
-            .map(|instance| Reader {
-                is_responsive: instance.is_responsive(),
-                connections: instance.connections(),
-                lag_us: (instance.is_writer() || !self.volume.stream.has_missed(instance.taken()))
-                    .then(|| self.lag_us(instance)),
-            })
-            .collect();
         let turn = self.turn.fetch_add(1, Ordering::Relaxed);
-        match load_balancing::pick(&readers, turn) {
-            Some(index) => among[index].clone(),
-            None => self.writer(),
-        }
+        let picked = Self::pick_reader(among, turn, wall_us());
+        picked.cloned().unwrap_or_else(|| self.writer())
     }
 
     /// Waits for a writer after a step reached an instance that is no longer, or not yet, the writer.
@@ -509,5 +409,40 @@ impl Instances {
             Err(_) if is_overdue() => Err(error.into()),
             waited => waited,
         }
+    }
+}
+
+impl InstanceSet for Instances {
+    type Volume = InstanceVolume;
+    type Instance = Arc<Instance>;
+    type Error = Error;
+
+    fn name(instance: &Arc<Instance>) -> &str {
+        instance.name()
+    }
+
+    fn rank(instance: &Arc<Instance>) -> (u8, u8) {
+        (instance.tier(), class_rank(instance.class()).unwrap_or(0))
+    }
+
+    fn connections(instance: &Arc<Instance>) -> usize {
+        instance.connections()
+    }
+
+    fn lag_error(replica: &Arc<Instance>, expected: Lsn) -> Error {
+        replica.lag_error(expected)
+    }
+
+    fn replicas(&self) -> Vec<Arc<Instance>> {
+        self.replicas()
+    }
+
+    fn restart(&self, old: &Arc<Instance>) -> Result<Arc<Instance>> {
+        self.new_replica(old.spec().clone())
+    }
+
+    fn follow(&self, replica: &Arc<Instance>) -> Result<bool> {
+        self.storage.check_open()?;
+        Ok(replica.follow(usize::MAX))
     }
 }

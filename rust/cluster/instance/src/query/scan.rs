@@ -423,7 +423,8 @@ impl Query {
     /// Starts the background work that makes the next query of the table cheaper.
     fn prepare_next_scan(&self, workers: &[Worker], at: Lsn) {
         if workers.iter().any(|worker| worker.has_column_runs) {
-            self.instances.scans.redo.follow(&self.volume);
+            let open_link = || self.instances.writer().open_link();
+            self.instances.scans.redo.follow(&self.volume, open_link);
         }
         let loose = workers.iter().flat_map(|worker| &worker.loose);
         self.offer_for_repack(loose.copied().collect(), at);

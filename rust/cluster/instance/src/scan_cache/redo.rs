@@ -1,19 +1,18 @@
-//! Buffers recent redo records for the scan cache, grouped by extent. A query subscribes the cache to the redo stream,
-//! which the cache then follows as a replica does.
+//! Buffers recent redo records for the scan cache, grouped by extent. A query gives the cache a link to the feed, which
+//! the cache then follows as a replica does.
 //!
 //! After scattered updates, a query applies these records to the cached column runs without searching a node's layers.
 
 use std::sync::Arc;
 
+use aurora_engine::{Delivery, MemoryLink};
 use aurora_os::sync::Mutex;
 use aurora_page::Lsn;
-use aurora_proto::{Next, Volume};
+use aurora_proto::Volume;
 use aurora_redo::{History, Record};
 use aurora_volume::volume::ClusterVolume;
 use rustc_hash::FxHashMap;
 
-/// The scan cache's subscriber id in the redo stream. No instance has this id.
-const FOLLOWER: u64 = u64::MAX;
 /// Beyond this much redo, the cache stops following until the next query, so that commits do not pay for queries that
 /// never come.
 const BYTES_MAX: usize = 16 << 20;
@@ -27,6 +26,7 @@ struct Extent {
 
 /// All records of `history` in `(after, upto]`, except those already consumed.
 struct BufferedRedo {
+    link: MemoryLink,
     history: Arc<History>,
     after: Lsn,
     upto: Lsn,
@@ -37,10 +37,10 @@ struct BufferedRedo {
 impl BufferedRedo {
     /// Appends the newly durable records. Returns false if they exceed the limit or leave a gap.
     fn extend(&mut self, volume: &ClusterVolume) -> bool {
-        let mtrs = match volume.stream.next(self.upto, volume.vdl(), usize::MAX) {
-            Next::Apply(mtrs) => mtrs,
-            Next::Nothing => return true,
-            Next::Rejoin(_) => return false,
+        let mtrs = match self.link.next(volume.vdl(), usize::MAX) {
+            Some(Delivery::Mtrs(mtrs)) => mtrs,
+            Some(Delivery::UpTo(_)) => return true,
+            Some(Delivery::Gap(_)) | None => return false,
         };
         let geometry = volume.geometry();
         for redo in mtrs {
@@ -59,21 +59,26 @@ impl BufferedRedo {
             }
             self.upto = redo.numbered.last;
         }
-        volume.stream.took(FOLLOWER, self.upto);
+        self.link.consume(self.upto);
         true
     }
 }
 
-/// The buffered redo. `None` while the cache is not following the stream.
+/// The buffered redo. `None` while the cache is not following the feed.
 #[derive(Default)]
 pub struct RecentRedo(Mutex<Option<BufferedRedo>>);
 
 impl RecentRedo {
-    /// Joins the redo stream, unless already following it.
-    pub(crate) fn follow(&self, volume: &ClusterVolume) {
+    /// Opens a link to the feed, unless it has one.
+    pub(crate) fn follow(
+        &self,
+        volume: &ClusterVolume,
+        open_link: impl FnOnce() -> (MemoryLink, Lsn),
+    ) {
         self.0.lock().get_or_insert_with(|| {
-            let (history, tip) = (volume.history(), volume.join_stream(FOLLOWER));
+            let (history, (link, tip)) = (volume.history(), open_link());
             BufferedRedo {
+                link,
                 history,
                 after: tip,
                 upto: tip,
@@ -83,16 +88,12 @@ impl RecentRedo {
         });
     }
 
-    /// Moves the newly durable records from the redo stream into the buffer. Unsubscribes if the timeline has changed,
+    /// Moves the newly durable records from the link into the buffer. Closes the link if the timeline has changed,
     /// the buffer is full, or there is a gap.
     pub fn collect(&self, volume: &ClusterVolume) {
-        let mut followed = self.0.lock();
-        let must_unsubscribe = |followed: &mut BufferedRedo| {
+        self.0.lock().take_if(|followed| {
             !Arc::ptr_eq(&followed.history, &volume.history()) || !followed.extend(volume)
-        };
-        if followed.take_if(must_unsubscribe).is_some() {
-            volume.stream.leave(FOLLOWER);
-        }
+        });
     }
 
     /// Removes an extent's buffered records up to LSN `at`, and returns them sorted by page and LSN. Returns `None` if

@@ -8,6 +8,7 @@ use aurora_instance::instance::registry::EndpointRule;
 use aurora_instance::instance::set::{ReplicaSpec, WriterChooser, unknown_instance};
 use aurora_instance::instance::{Instance, InstanceSpec};
 use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::wall_us;
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_volume::telemetry::events::Event;
@@ -79,7 +80,7 @@ impl Cluster {
         let parts = self.parts();
         let lsns = parts.volume.vdl().0.saturating_sub(instance.readable().0);
         let lsns = if instance.is_writer() { 0 } else { lsns };
-        (parts.instances.lag_us(instance) as f64 / 1000.0, lsns)
+        (instance.link_lag_us(wall_us()) as f64 / 1000.0, lsns)
     }
 
     /// Waits until everything up to `lsn` is visible on an instance.

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use aurora_backup::{BackupSetup, record_backup_status};
 use aurora_engine::{Engine, EngineConfig};
-use aurora_instance::instance::Instance;
 use aurora_instance::instance::registry::Registry;
 use aurora_instance::instance::set::{Instances, ReplicaSpec, cache_bytes};
 use aurora_instance::instance::volume::InstanceVolume;
+use aurora_instance::instance::{Instance, engine_config};
 use aurora_instance::query::Query;
 use aurora_node::CommitQuery;
 use aurora_os::encryption::wrapped_key;
@@ -154,16 +154,10 @@ impl Cluster {
         }
         let (registry, registry_error) = Registry::read(&manifest, &key);
         let first = registry.writer();
+        let cache_bytes = cache_bytes(&first.class, options.cache_bytes);
         let config = EngineConfig {
-            cache_bytes: cache_bytes(&first.class, options.cache_bytes)
-                .min(options.cache_bytes_max()),
-            idle_page_us: options.idle_page_us(),
-            conflict_bytes: options.conflict_bytes,
-            tx_spill_bytes: options.transaction_spill_bytes,
             last_time_us,
-            replication: true,
-            free_memory: aurora_memory::free_for_commit,
-            ..EngineConfig::default()
+            ..engine_config(&options, cache_bytes.min(options.cache_bytes_max()))
         };
         let owned = Arc::new(InstanceVolume::Owned(volume.clone()));
         let engine = setup.create((owned, config), &history, remote.as_deref())?;
@@ -182,7 +176,7 @@ impl Cluster {
         }
         setup.prepare(&engine, &history);
 
-        let writer = Instance::new(0, first, engine, volume.last_assigned_lsn());
+        let writer = Instance::new(0, first, engine);
         let replicas = options.replicas;
         let site = opened.site;
         if opened.read_only.is_none() && site.lock.is_some() {

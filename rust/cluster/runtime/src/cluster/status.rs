@@ -135,7 +135,7 @@ pub struct BackgroundStatus {
 }
 
 /// One instance.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct InstanceStatus {
     /// Its name.
     pub name: String,
@@ -427,24 +427,31 @@ fn records_between(history: &History, after: Lsn, upto: Lsn) -> u64 {
     history.intervals().iter().map(within).sum()
 }
 
+impl InstanceStatus {
+    /// What an instance knows of itself. Only its writer's process knows its lag.
+    pub(crate) fn of(instance: &Instance, prefetched: u64) -> InstanceStatus {
+        InstanceStatus {
+            name: instance.name().to_owned(),
+            role: instance.role().name(),
+            tier: instance.tier(),
+            class: instance.class().to_owned(),
+            readable: instance.readable(),
+            shown_ms_p50: f64::from(instance.lag_us(50)) / 1000.0,
+            shown_ms_p99: f64::from(instance.lag_us(99)) / 1000.0,
+            rejoins: instance.progress().rejoins,
+            connections: instance.connections(),
+            cache: CacheStatus::of(instance, prefetched),
+            ..InstanceStatus::default()
+        }
+    }
+}
+
 fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
     let (lag_ms, lag_lsns) = cluster.lag(instance);
-
     InstanceStatus {
-        name: instance.name().to_owned(),
-        role: instance.role().name(),
-        is_worker: false,
-        tier: instance.tier(),
-        class: instance.class().to_owned(),
-        readable: instance.readable(),
         lag_ms,
         lag_lsns,
-        shown_ms_p50: f64::from(instance.lag_us(50)) / 1000.0,
-        shown_ms_p99: f64::from(instance.lag_us(99)) / 1000.0,
-        rejoins: instance.progress().rejoins,
-        connections: instance.connections(),
-        direct_bytes: 0,
-        cache: CacheStatus::of(instance, cluster.parts().instances.prefetcher.fetched()),
+        ..InstanceStatus::of(instance, cluster.parts().instances.prefetcher.fetched())
     }
 }
 

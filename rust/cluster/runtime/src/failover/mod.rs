@@ -21,18 +21,16 @@ use std::sync::atomic::AtomicU8;
 use std::sync::mpsc::sync_channel;
 use std::time::{Duration, Instant};
 
-use aurora_control::{Candidate, choose, class_rank};
+use aurora_control::{Candidate, choose};
 use aurora_engine::{InstanceSet, OldWriter, WriterFailover};
 use aurora_instance::instance::Instance;
 use aurora_instance::instance::promotions;
 use aurora_instance::instance::set::{Instances, WriterChooser};
-use aurora_instance::instance::volume::InstanceVolume;
 use aurora_os::error::{Error, Result};
 use aurora_os::util::deadline::Deadline;
 use aurora_os::util::helpers::spawn_named;
 use aurora_os::util::interrupt::{check_interrupt, run_interruptible};
 use aurora_os::util::worker::Rounds;
-use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_volume::storage::Storage;
 use aurora_volume::volume::ClusterVolume;
@@ -103,21 +101,9 @@ impl Supervisor {
         }
     }
 
-    fn candidates(&self) -> Vec<Candidate> {
-        let living = self.instances.replicas();
-        let living = living.iter().filter(|instance| instance.is_responsive());
-        let candidate = |instance: &Arc<Instance>| Candidate {
-            name: instance.name().to_owned(),
-            tier: instance.tier(),
-            class: class_rank(instance.class()).unwrap_or(0),
-            applied: instance.readable(),
-        };
-        living.map(candidate).collect()
-    }
-
     /// Picks the next writer: the hook's answer if it comes in time and names a candidate, else the built-in rule's.
     fn choose_target(&self) -> Option<String> {
-        let candidates = self.candidates();
+        let candidates = self.instances.candidates();
         let hook = self.instances.choose.lock().clone();
         let ignored = |who: &str, why: String| {
             self.storage
@@ -222,13 +208,22 @@ impl Supervisor {
             .volume
             .wait(succession.last_assigned_lsn(), &should_abort);
         let install = |target, fate| self.install_writer((&old, fate), target, (cause, begun));
-        let finished = succession.finish(self, durable, install);
+        let finished = succession.finish(&*self.instances, durable, install);
         // If the failover failed, wake the blocked writes, so that they continue on the old writer.
         let (done, fate) = finished.inspect_err(|_| self.instances.wake_all())?;
-        match fate {
-            OldWriter::Follows if old.has_thread() => {}
-            OldWriter::Follows => self.start_following(&old),
-            OldWriter::Dropped => self.drop_writer(&old, &done),
+        // The failover has succeeded, so the old writer's trouble is only logged.
+        let restarted = match fate {
+            OldWriter::Follows => {
+                (self.instances.start_following(&old)).inspect_err(|_| old.crash())
+            }
+            OldWriter::Dropped if done.to != done.from => self.instances.restart_as_replica(&old),
+            OldWriter::Dropped => Ok(()),
+        };
+        if let Err(error) = restarted {
+            self.storage.note_event("restart failed", old.name(), error);
+        }
+        if fate == OldWriter::Dropped && !old.is_removed() {
+            self.instances.discard(&old);
         }
         Ok(done)
     }
@@ -241,36 +236,12 @@ impl Supervisor {
         target: &Instance,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<()> {
-        let died = || !old.is_responsive() || !target.is_responsive();
+        let died = || old.is_crashed() || target.is_crashed();
         let should_abort = || interrupt() || self.storage.is_closed() || died();
         match target.wait_until_visible(self.volume.vdl(), Some(CATCH_UP_MAX), &should_abort) {
             Err(Error::Interrupted) if died() => check_target(old, target),
             caught_up => caught_up,
         }
-    }
-
-    fn start_following(&self, replica: &Arc<Instance>) {
-        if self.instances.start_following(replica).is_err() {
-            // No thread could be started. Mark the replica as crashed, so that the failure detector restarts it later.
-            replica.crash();
-        }
-    }
-
-    fn drop_writer(&self, old: &Arc<Instance>, done: &Failover) {
-        self.instances.remove(old);
-        if done.to != done.from {
-            match self.instances.follower(old.spec().clone()) {
-                Ok(again) => {
-                    self.start_following(&again);
-                    self.instances.put(again, None);
-                }
-                // Only log the failure to restart the old writer as a replica, because the failover has succeeded.
-                Err(error) => {
-                    self.storage.note_event("restart failed", old.name(), error);
-                }
-            }
-        }
-        self.instances.warmup.inherit(old);
     }
 
     /// Installs the new writer, records an event with the cause and the length of the outage, and wakes all waiters.
@@ -284,7 +255,6 @@ impl Supervisor {
             OldWriter::Follows => self.instances.put(old.clone(), Some(target.id)),
             OldWriter::Dropped => self.instances.drop_replica(target.id),
         }
-        self.volume.stream.leave(target.id);
         let done = Failover {
             from: old.name().to_owned(),
             to: target.name().to_owned(),
@@ -323,45 +293,11 @@ impl Supervisor {
     }
 }
 
-impl InstanceSet for Supervisor {
-    type Volume = InstanceVolume;
-    type Instance = Arc<Instance>;
-    type Error = Error;
-
-    fn name(instance: &Arc<Instance>) -> &str {
-        instance.name()
-    }
-
-    fn replicas(&self) -> Vec<Arc<Instance>> {
-        self.instances.replicas()
-    }
-
-    fn restart(&self, old: &Arc<Instance>) -> Result<Arc<Instance>> {
-        let fresh = self.instances.follower(old.spec().clone())?;
-        self.instances.start_following(&fresh).map(|()| fresh)
-    }
-
-    fn follow(&self, replica: &Arc<Instance>) -> Result<bool> {
-        self.storage.check_open()?;
-        Ok(self.instances.follow(replica, usize::MAX))
-    }
-
-    fn lag_error(replica: &Arc<Instance>, expected: Lsn) -> Error {
-        replica.lag_error(expected)
-    }
-
-    fn join_stream(&self, old: &Arc<Instance>) -> Lsn {
-        let tip = self.volume.join_stream(old.id);
-        old.set_redo_position(tip);
-        tip
-    }
-}
-
 /// Fails if the target is already the writer, or has crashed and not yet been restarted.
 fn check_target(old: &Instance, target: &Instance) -> Result<()> {
     let what = match () {
         () if target.id == old.id => "is the writer",
-        () if !target.is_responsive() => "has crashed",
+        () if target.is_crashed() => "has crashed",
         () => return Ok(()),
     };
     let got = format!("{}, which {what}", target.name());

@@ -60,7 +60,7 @@ impl Supervisor {
         if self.storage.read_only.is_some() {
             return;
         }
-        let mut check = |it: &Instance| detector.check(it.name(), it.is_responsive(), now_us);
+        let mut check = |it: &Instance| detector.check(it.name(), !it.is_crashed(), now_us);
         let writer = self.instances.writer();
         if let Some(silence_us) = check(&writer) {
             let cause = Cause {
@@ -92,12 +92,7 @@ impl Supervisor {
             return Ok(());
         }
         let begun = Instant::now();
-        self.volume.stream.leave(replica.id);
-        let again = self.instances.follower(replica.spec().clone())?;
-        self.instances.start_following(&again)?;
-        self.instances.put(again, Some(replica.id));
-        self.instances.remove(replica);
-        self.instances.warmup.inherit(replica);
+        self.instances.restart_as_replica(replica)?;
         let events = &self.storage.events;
         events.note(
             "replica restarted",

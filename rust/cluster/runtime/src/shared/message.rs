@@ -12,7 +12,7 @@ use aurora_page::{Lsn, ObjectId, PageId, VolumeId};
 use aurora_volume::options::SharedOptions;
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::status::CacheStatus;
+use crate::cluster::status::InstanceStatus;
 use aurora_instance::scan_cache::extent::UsedPages;
 pub(super) use aurora_volume::remote::work::Bytes;
 
@@ -57,13 +57,7 @@ pub(super) struct ClusterDetails {
 /// A member's status.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Report {
-    pub readable: Lsn,
-    pub cache: CacheStatus,
-    /// The median and the 99th percentile of a replica's lag.
-    pub lag_p50_p99_us: (u32, u32),
-    pub rejoins: u64,
-    pub connections: usize,
-    pub direct_bytes: u64,
+    pub status: Box<InstanceStatus>,
     /// The time since the member's last write, if it has made one.
     pub quiet_for: Option<Duration>,
     /// How the member would upload to [`ClusterDetails::backup_url`].

@@ -224,7 +224,7 @@ impl Branching<'_> {
         // Include removed instances. A cache left on the old timeline would reject every fetched page, and its readers
         // would retry forever.
         let others = timeline.instances.non_writer_caches();
-        let _applying: Vec<_> = others.iter().map(|other| other.lock_applying()).collect();
+        let _following: Vec<_> = others.iter().map(|other| other.lock_following()).collect();
         timeline
             .instances
             .writer()
@@ -232,11 +232,9 @@ impl Branching<'_> {
                 // Switch the caches before the volume, so that abandoned pages can no longer be read.
                 for other in &others {
                     other.rebranch_follower(history, at);
-                    other.set_redo_position(at);
                 }
                 timeline.volume.switch(history.clone(), writer);
             });
-        timeline.volume.stream.rebranch(at);
     }
 
     /// Writes the manifest by compare-and-swap. If a failed write may still take effect, stops the volume: the next

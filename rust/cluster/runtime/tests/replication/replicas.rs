@@ -55,7 +55,7 @@ fn a_replica_shows_a_commit_to_who_waits_for_it() {
     let status = cluster.status();
     assert_eq!(status.instances.len(), 3);
     assert!(status.instances[1..].iter().all(|i| i.role == "replica"));
-    // The replica updated its cached pages from the redo stream, without fetching them.
+    // The replica updated its cached pages from the feed, without fetching them.
     let replica = &cluster.instances()[1];
     assert!(replica.progress().pages > 0, "{:?}", replica.progress());
 }
@@ -149,7 +149,7 @@ fn a_slow_replica_rejoins_and_nobody_waits_for_it() {
     common::put_bulk(&cluster, &table, 0).unwrap();
     replica.pause(true);
     let behind = replica.readable();
-    // Write more than the redo stream retains.
+    // Write more than the feed's log retains.
     for id in 1..1300 {
         common::put_bulk(&cluster, &table, id % 20).unwrap();
     }

@@ -36,9 +36,9 @@ pub mod log_device;
 pub mod messages;
 pub mod nodes;
 mod outage;
-pub mod redo_stream;
 pub(crate) mod remote;
 mod wait;
+pub mod wake_chain;
 mod write;
 
 use std::sync::{Arc, OnceLock, Weak};
@@ -65,8 +65,8 @@ use crate::volume::completions::CompletionQueue;
 use crate::volume::fault_link::FaultLink;
 use crate::volume::log_device::{Device, join_hosts};
 use crate::volume::nodes::first_acks;
-use crate::volume::redo_stream::Stream;
 use crate::volume::remote::{Commits, RemoteNodes};
+use crate::volume::wake_chain::WakeChain;
 
 pub use failure::Failure;
 
@@ -142,8 +142,8 @@ pub struct ClusterVolume {
     waiters: Waiters,
     /// Notifies event loops of durable commits and granted locks.
     pub completions: Arc<CompletionQueue>,
-    /// The redo stream that replicas follow.
-    pub stream: Stream,
+    /// The threads of the replicas in this process.
+    pub followers: WakeChain,
     failure: RwLock<Option<Failure>>,
     failed: AtomicBool,
     /// Tracks the LSN of each page's last change, to validate the scan cache and the disk cache.
@@ -181,7 +181,7 @@ impl ClusterVolume {
             segments: AtomicU64::new(writer.pgs() as u64),
             segments_max: AtomicU64::new(u64::MAX),
             growth: GrowthWatch::new(&geometry, writer.pgs() as u64),
-            stream: Stream::new(writer.last_assigned_lsn()),
+            followers: WakeChain::default(),
             writer: Mutex::new(writer),
             ack_state: AtomicU8::new(ACKS_ACCEPTED),
             outcomes: CommitOutcomes::default(),
@@ -449,7 +449,6 @@ impl Volume for ClusterVolume {
         }
         let pages: SmallVec<[PageId; 8]> = mtr.records.iter().map(|record| record.page).collect();
         let mut writer = self.writer.lock();
-        let followed = self.stream.is_on().then(|| mtr.clone());
         let numbered = writer.append(mtr)?;
         if planted("marked after it is numbered") {
             self.numbered.store(numbered.last.0, Ordering::Release);
@@ -458,9 +457,6 @@ impl Volume for ClusterVolume {
         // Mark the pages as changed under the writer's lock, before these records can be durable and visible to a scan.
         self.changes.mark(&pages, numbered.last);
         self.numbered.store(numbered.last.0, Ordering::Release);
-        if let Some(mtr) = followed.filter(|mtr| !mtr.is_empty()) {
-            self.stream.push(numbered, self.origin, mtr);
-        }
         if self.remote.is_some() {
             self.commits.add();
         }

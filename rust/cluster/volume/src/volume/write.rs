@@ -8,7 +8,6 @@ use aurora_os::error::Result;
 use aurora_os::io::dir_lock::LOCK_FILE;
 use aurora_os::sync::atomic::Ordering;
 use aurora_os::util::clock::wall_us;
-use aurora_page::Lsn;
 use aurora_proto::{Ack, NodeId, Volume};
 use aurora_redo::PgBatch;
 use aurora_store::{LogError, Shortage};
@@ -243,7 +242,7 @@ impl ClusterVolume {
         }
         if moved {
             self.completions.advance(vdl, &self.outcomes);
-            self.stream.wake();
+            self.followers.wake();
         }
         moved
     }
@@ -269,14 +268,6 @@ impl ClusterVolume {
     /// Wakes waiters after a thread other than the leader has advanced the VDL.
     pub fn wake_waiters(&self) {
         self.pass_leadership();
-    }
-
-    /// Adds a follower to the redo stream. Returns the LSN after which it receives every MTR.
-    pub fn join_stream(&self, id: u64) -> Lsn {
-        let writer = self.writer.lock();
-        let tip = writer.last_assigned_lsn();
-        self.stream.join(id, tip);
-        tip
     }
 
     /// Stops the volume because a node has promised the newer epoch `by` to another writer.

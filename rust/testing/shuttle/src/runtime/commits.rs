@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId};
-use aurora_proto::{AssignedLsns, Next, Volume};
+use aurora_proto::Volume;
 use aurora_redo::PgId;
 use aurora_shuttle::harness::Scenario;
 
@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::slow_disk::SlowDisk;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{let_time_pass, thread};
-use crate::volume::redo_stream::Follower;
+use crate::volume::wake_chain::Follower;
 use crate::volume::{ClusterVolume, Failure};
 use crate::world::{Commits, body, never, together, volume, volume_on};
 
@@ -50,7 +50,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         mistakes: &["a failure wakes nobody", "no second look at a failure"],
     },
     Scenario {
-        name: "the redo stream",
+        name: "the wake chain",
         run: follow,
         mistakes: &["sleeps without a look", "every wake-up is passed on"],
     },
@@ -133,32 +133,24 @@ fn fail_under_committers() {
     together(vec![committer(1), committer(2), closer]);
 }
 
-/// One replica of the stream: what it has taken, and how often it found nothing.
+/// One replica: the VDL that it has seen, and how often it found nothing.
 struct Replica {
-    id: u64,
     applied: AtomicU64,
     idle: AtomicU64,
 }
 
 impl Replica {
     fn follow(&self, volume: &ClusterVolume) -> bool {
-        let applied = Lsn(self.applied.load(Ordering::Acquire));
-        let Next::Apply(redos) = volume.stream.next(applied, volume.vdl(), 8) else {
+        let vdl = volume.vdl().0;
+        let has_advanced = self.applied.swap(vdl, Ordering::AcqRel) < vdl;
+        if !has_advanced {
             self.idle.fetch_add(1, Ordering::AcqRel);
-            return false;
-        };
-        for redo in redos {
-            let AssignedLsns { base, last } = redo.numbered;
-            let applied = Lsn(self.applied.swap(last.0, Ordering::AcqRel));
-            assert_eq!(base, applied.next(), "an MTR is missing");
-            assert!(last <= volume.vdl(), "[15] {last} is not durable");
-            volume.stream.took(self.id, last);
         }
-        true
+        has_advanced
     }
 
     fn run(&self, volume: &ClusterVolume, stop: &AtomicBool) {
-        volume.stream.run(Follower {
+        volume.followers.run(Follower {
             vdl: &|| volume.vdl(),
             should_continue: &|| !stop.load(Ordering::Acquire),
             follow: &|| self.follow(volume),
@@ -170,17 +162,15 @@ impl Replica {
     }
 }
 
-/// Each replica gets every commit, and those that have everything sleep.
+/// Each replica learns of every commit, and those that have everything sleep.
 ///
 /// Two idle replicas took a whole core: whoever was woken woke the next, whether there was anything new or not.
 fn follow() {
     let (volume, commits) = (volume(1), Arc::new(Commits::default()));
     let stop = Arc::new(AtomicBool::new(false));
-    let replica = |id| {
-        let tip = volume.join_stream(id);
+    let replica = |_| {
         Arc::new(Replica {
-            id,
-            applied: AtomicU64::new(tip.0),
+            applied: AtomicU64::new(volume.vdl().0),
             idle: AtomicU64::new(0),
         })
     };
@@ -209,7 +199,7 @@ fn follow() {
         "replicas looked {idle} times for nothing"
     );
     stop.store(true, Ordering::Release);
-    volume.stream.wake();
+    volume.followers.wake();
     for thread in threads {
         thread.join().expect("a follower ends");
     }

@@ -40,7 +40,7 @@ impl Choices {
         if !replicas.contains(&chosen) {
             return Err(format!("no living replica, {:?}", engines.at(chosen)));
         }
-        // Skip the check while a replica that fell behind is skipping ahead in the redo stream. The endpoint then
+        // Skip the check while a replica that fell behind is skipping ahead in the feed. The endpoint then
         // briefly treats the skipped redo as applied, so its lag figure differs from the checker's.
         if replicas
             .iter()
@@ -72,7 +72,7 @@ fn replica_load(client: &Client, engine_index: usize) -> ReplicaLoad {
     let first_invisible = client.session.volume.commit_after(engine.readable());
     let durable = first_invisible.filter(|(last, _)| *last <= client.session.volume.vdl());
     let lag_us = durable.map(|(_, time_us)| client.now_us() - time_us);
-    let lag_us = if engine.has_missed() {
+    let lag_us = if engine.link().has_gap() {
         Some(i64::MAX)
     } else {
         lag_us

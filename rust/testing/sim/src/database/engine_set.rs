@@ -1,17 +1,16 @@
 //! The writer and the replicas of an open volume.
 //!
-//! As in production, they live in one process and share its volume. The driver follows the contract in `proto::replica`
-//! and `engine::replica`: each MTR enters the redo stream under the lock that assigns its LSNs, and a replica applies
-//! what [`aurora_proto::RedoLog::next`] returns.
+//! As in production, they live in one process and share its volume, and the replicas follow the writer's feed. The event
+//! loop stands in for their threads.
 
 use std::cell::{Cell, RefCell};
 use std::ops::Deref;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_engine::{Engine, EngineConfig, InstanceSet, Role};
+use aurora_engine::{Engine, EngineConfig, InstanceSet};
 use aurora_page::{Lsn, Page};
-use aurora_proto::{Next, Volume};
+use aurora_proto::Volume;
 
 use crate::check::model::Content;
 use crate::database::session::Session;
@@ -30,8 +29,8 @@ pub struct SimEngine {
     /// A name that is never reused within the instance.
     pub name: String,
     engine: Engine<SimVolume>,
-    /// The engine's position in the redo stream.
-    consumed_lsn: Cell<Lsn>,
+    /// The promotion tier and the rank of the class. A restarted engine keeps them.
+    pub(crate) rank: Cell<(u8, u8)>,
     /// The newest LSN that was visible to readers.
     last_readable: Cell<Lsn>,
     /// The number of open read-only snapshots routed here by the reader endpoint.
@@ -48,7 +47,7 @@ impl Deref for SimEngine {
 
 impl std::fmt::Debug for SimEngine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} at {}", self.name, self.consumed_lsn.get())
+        write!(f, "{} at {}", self.name, self.published())
     }
 }
 
@@ -61,19 +60,10 @@ pub struct EngineSet {
     config: EngineConfig,
 }
 
-/// The result of one step of applying redo.
-pub(crate) struct Followed {
-    /// Whether the replica made progress.
-    pub worked: bool,
-    /// An invariant violation, if any.
-    pub wrong: Option<String>,
-}
-
 impl EngineSet {
     pub(crate) fn new(engine: Engine<SimVolume>, config: EngineConfig) -> EngineSet {
-        let joined = engine.volume().last_assigned_lsn();
         EngineSet {
-            engines: RefCell::new(vec![SimEngine::new(0, engine, joined)]),
+            engines: RefCell::new(vec![SimEngine::new(0, engine)]),
             writer: Cell::new(0),
             made: Cell::new(1),
             config,
@@ -116,15 +106,16 @@ impl EngineSet {
     /// Starts a replica with an empty cache. It replaces the engine at `engine_index`, or is appended.
     pub(crate) fn add_follower(&self, engine_index: Option<usize>) -> Result<usize, String> {
         let writer = self.at(self.writer());
-        let joined = writer.volume().join_stream();
         let made = self.made.replace(self.made.get() + 1);
         let engine = writer
-            .replica(self.config, &writer.name, joined)
+            .replica(self.config, &writer.name)
             .map_err(|error| error.to_string())?;
-        let engine = SimEngine::new(made, engine, joined);
+        let engine = SimEngine::new(made, engine);
         let mut engines = self.engines.borrow_mut();
         match engine_index {
             Some(engine_index) => {
+                engine.rank.set(engines[engine_index].rank.get());
+                engines[engine_index].link().close();
                 engines[engine_index] = engine;
                 Ok(engine_index)
             }
@@ -132,35 +123,6 @@ impl EngineSet {
                 engines.push(engine);
                 Ok(engines.len() - 1)
             }
-        }
-    }
-
-    /// Applies up to `count_max` durable MTRs at a replica.
-    pub(crate) fn follow(&self, engine_index: usize, count_max: usize) -> Followed {
-        let engine = self.at(engine_index);
-        let (mut worked, mut wrong) = (false, None);
-        if matches!(engine.role(), Role::Replica { .. }) {
-            let vdl = engine.volume().vdl();
-            let next = (engine.volume()).next_redo(engine.consumed_lsn.get(), vdl, count_max);
-            worked = engine.follow_redo(next, vdl, |lsn, applied| {
-                if applied.is_some() && lsn > vdl {
-                    let name = &engine.name;
-                    wrong = Some(format!("[15] {name} is given {lsn}, above the VDL {vdl}"));
-                }
-                engine.consumed_lsn.set(lsn);
-            });
-            self.trim();
-        }
-        Followed {
-            worked,
-            wrong: wrong.or_else(|| engine.check_read_point()),
-        }
-    }
-
-    /// Discards the redo that every replica has consumed.
-    fn trim(&self) {
-        if let Some(slowest) = self.replicas().iter().map(|it| it.consumed_lsn.get()).min() {
-            self.at(0).volume().trim_redo(slowest);
         }
     }
 
@@ -186,6 +148,14 @@ impl InstanceSet for EngineSet {
         &engine.name
     }
 
+    fn rank(engine: &Rc<SimEngine>) -> (u8, u8) {
+        engine.rank.get()
+    }
+
+    fn connections(engine: &Rc<SimEngine>) -> usize {
+        engine.connections.get()
+    }
+
     fn replicas(&self) -> Vec<Rc<SimEngine>> {
         let mut engines = self.engines.borrow().clone();
         engines.remove(self.writer());
@@ -197,49 +167,42 @@ impl InstanceSet for EngineSet {
     }
 
     fn follow(&self, replica: &Rc<SimEngine>) -> Result<bool, Option<String>> {
-        let Followed { worked, wrong } = self.follow(self.engine_index(replica), usize::MAX);
-        wrong.map_or(Ok(worked), |wrong| Err(Some(wrong)))
+        replica.follow(usize::MAX).map_err(Some)
     }
 
     fn lag_error(replica: &Rc<SimEngine>, expected: Lsn) -> Option<String> {
         Some(format!("{replica:?} does not come to {expected}"))
     }
-
-    fn join_stream(&self, old: &Rc<SimEngine>) -> Lsn {
-        old.consumed_lsn.set(old.volume().join_stream());
-        old.consumed_lsn.get()
-    }
 }
 
 impl SimEngine {
-    fn new(number: u32, engine: Engine<SimVolume>, joined: Lsn) -> Rc<SimEngine> {
+    fn new(number: u32, engine: Engine<SimVolume>) -> Rc<SimEngine> {
         Rc::new(SimEngine {
             name: format!("engine-{number}"),
             engine,
-            consumed_lsn: Cell::new(joined),
+            rank: Cell::default(),
             last_readable: Cell::default(),
             connections: Cell::default(),
         })
     }
 
-    /// The age of the oldest durable commit in the redo stream that this replica has not consumed.
-    pub(crate) fn lag_us(&self, now_us: i64) -> i64 {
-        let behind = self.volume().behind(self.consumed_lsn.get());
-        behind.map_or(0, |time_us| (now_us - time_us).max(0))
+    /// Applies up to `count_max` MTRs, if this is a replica. Returns whether it made progress, or a violation.
+    fn follow(&self, count_max: usize) -> Result<bool, String> {
+        let (vdl, mut last) = (self.volume().vdl(), Lsn::NONE);
+        let worked = self.follow_link(count_max, |applied| {
+            last = applied.map_or(last, |(redo, _)| redo.numbered.last);
+        });
+        if last > vdl {
+            let name = &self.name;
+            return Err(format!("[15] {name} is given {last}, above the VDL {vdl}"));
+        }
+        self.check_read_point().map_or(Ok(worked), Err)
     }
 
-    /// Whether the redo stream has discarded records that this replica still needs.
-    pub(crate) fn has_missed(&self) -> bool {
-        let next = self
-            .volume()
-            .next_redo(self.consumed_lsn.get(), Lsn::NONE, 0);
-        matches!(next, Next::Rejoin(_))
-    }
-
-    /// Whether the replica has skipped over discarded redo, but its engine has not yet advanced to the new stream
-    /// position. The engine advances at the next poll.
+    /// Whether the replica has skipped over discarded redo, and its engine has not yet advanced to its link's position.
+    /// The engine advances at the next poll.
     pub(crate) fn is_rejoining(&self) -> bool {
-        self.published() < self.consumed_lsn.get()
+        self.link().position() > Some(self.published())
     }
 
     /// Checks that the LSN visible to readers is durable and never decreases [15].
@@ -267,14 +230,13 @@ impl Simulation {
         let Some(session) = self.session_of(id) else {
             return;
         };
-        // Occasionally stall for so long that the stream discards redo that the replica needs.
+        // Occasionally stall for so long that the feed's log discards redo that the replica needs.
         let delay = match self.work.chance(15) {
             true => self.work.between(300_000, 3_000_000),
             false => self.work.between(200, 25_000),
         };
         let count = self.work.between(1, 8) as usize;
-        let followed = session.engines.follow(engine_index, count);
-        if let Some(what) = followed.wrong {
+        if let Err(what) = session.engines.at(engine_index).follow(count) {
             return self.fail(what);
         }
         self.queue.after(delay, Event::Follow(id, engine_index));

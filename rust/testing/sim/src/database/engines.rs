@@ -37,6 +37,8 @@ impl Simulation {
             cache_bytes,
             idle_page_us: self.config.idle_page_us(),
             conflict_bytes,
+            // So small that slow replicas sometimes miss redo.
+            feed_log_bytes: 48 << 10,
             last_time_us,
             // A threshold of 12 changes makes the workloads exercise both the small and the large commit path.
             large_changes: if stages { 1 } else { 12 },

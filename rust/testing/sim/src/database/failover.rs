@@ -1,7 +1,7 @@
 //! Starts failovers: planned, forced, and after a crash of the writer's engine. [`WriterFailover`] has the procedure.
 
-use aurora_control::{Candidate, choose};
-use aurora_engine::{OldWriter, WriterFailover};
+use aurora_control::choose;
+use aurora_engine::{InstanceSet, OldWriter, WriterFailover};
 use aurora_proto::Volume;
 
 use crate::database::client::Client;
@@ -27,19 +27,13 @@ pub(crate) async fn switch_writers(client: Client) {
     }
 }
 
-/// Chooses the replica to promote, by the production rule.
+/// Gives the replicas random tiers, and chooses the one to promote by the production rule.
 fn target(client: &Client) -> Option<usize> {
     let engines = &client.session.engines;
-    let candidate = |engine_index: usize| Candidate {
-        name: engines.at(engine_index).name.clone(),
-        tier: client.below(2) as u8,
-        class: 0,
-        applied: engines.at(engine_index).readable(),
-    };
-    let replica_indexes =
-        (0..engines.count()).filter(|engine_index| *engine_index != engines.writer());
-    let candidates: Vec<Candidate> = replica_indexes.map(candidate).collect();
-    engines.index_of(&choose(&candidates)?.name)
+    for replica in engines.replicas() {
+        replica.rank.set((client.below(2) as u8, 0));
+    }
+    engines.index_of(&choose(&engines.candidates())?.name)
 }
 
 /// Runs one random failover, planned or forced. Sometimes the writer crashes first, and sometimes it is restarted

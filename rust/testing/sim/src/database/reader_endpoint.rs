@@ -1,13 +1,13 @@
-//! The reader endpoint, modelled on `runtime::instances`. `control::load_balancing` picks each connection's replica.
+//! The reader endpoint: picks the engine for each connection as production does, and has the choice checked.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use aurora_control::load_balancing::{Reader, pick};
+use aurora_engine::InstanceSet;
 
 use crate::check::reader_endpoint::Choices;
 use crate::database::client::Client;
-use crate::database::engine_set::SimEngine;
+use crate::database::engine_set::{EngineSet, SimEngine};
 
 /// The load balancer that all readers of a run share.
 #[derive(Debug, Default)]
@@ -19,18 +19,10 @@ pub(crate) struct Endpoint {
 impl Endpoint {
     /// Picks the engine for the next reader. Falls back to the writer if no replica is alive.
     pub(crate) fn pick(&self, client: &Client) -> usize {
-        let (engines, now_us) = (&client.session.engines, client.now_us());
-        let replicas: Vec<usize> = (0..engines.count())
-            .filter(|it| *it != engines.writer())
-            .collect();
-        let reader = |engine: Rc<SimEngine>| Reader {
-            is_responsive: !engine.is_crashed(),
-            connections: engine.connections.get(),
-            lag_us: (!engine.has_missed()).then(|| engine.lag_us(now_us)),
-        };
-        let readers: Vec<Reader> = replicas.iter().map(|it| reader(engines.at(*it))).collect();
-        let turn = self.turn.replace(self.turn.get() + 1);
-        let engine_index = pick(&readers, turn).map_or(engines.writer(), |index| replicas[index]);
+        let engines = &client.session.engines;
+        let (replicas, turn) = (engines.replicas(), self.turn.replace(self.turn.get() + 1));
+        let picked = EngineSet::pick_reader(&replicas, turn, client.now_us());
+        let engine_index = picked.map_or(engines.writer(), |it| engines.engine_index(it));
         if let Err(what) = self.choices.borrow_mut().check(client, engine_index) {
             client.fail(format!("readers: {what}"));
         }

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use aurora_control::{Candidate, Detector, choose};
+use aurora_control::{Detector, choose};
+use aurora_engine::InstanceSet;
 
 use super::{DETECTION_TICKS, Occurrence};
 use crate::config::{Config, Scenario};
@@ -14,31 +15,20 @@ use crate::database::failover::fail_over;
 /// The polling interval. `DETECTION_TICKS` polls take one second, which is production's default detection timeout.
 const POLL_US: u64 = 100_000;
 
-#[derive(Clone, Copy, Debug)]
-struct Rank {
-    tier: u8,
-    /// The size of the instance. Among replicas with the same `tier` (failover priority, lowest first), the largest is
-    /// promoted.
-    class: u8,
-}
-
 struct Monitor {
     client: Client,
     detector: Detector,
-    /// The promotion rank by engine index. A restarted engine keeps its rank.
-    ranks: Vec<Rank>,
     /// The number of missed heartbeats of each unresponsive engine, by index.
     missed: BTreeMap<usize, u64>,
 }
 
 /// Makes random engines unresponsive and replaces them, for as long as their process lives.
 pub(crate) async fn watch_engines(client: Client, config: Config) {
-    let rank = |_| Rank {
-        tier: client.below(2) as u8,
-        class: client.below(4) as u8,
-    };
+    for engine_index in 0..client.session.engines.count() {
+        let rank = (client.below(2) as u8, client.below(4) as u8);
+        client.session.engines.at(engine_index).rank.set(rank);
+    }
     let mut watch = Monitor {
-        ranks: (0..client.session.engines.count()).map(rank).collect(),
         detector: Detector::new((DETECTION_TICKS * POLL_US) as i64),
         missed: BTreeMap::new(),
         client: client.clone(),
@@ -133,28 +123,30 @@ impl Monitor {
     /// Chooses the replica to promote, and checks its rank.
     fn successor(&self) -> Result<usize, String> {
         let engines = &self.client.session.engines;
-        let responsive =
-            || (0..engines.count()).filter(|engine_index| !self.missed.contains_key(engine_index));
-        let candidate = |engine_index: usize| Candidate {
-            name: engines.at(engine_index).name.clone(),
-            tier: self.ranks[engine_index].tier,
-            class: self.ranks[engine_index].class,
-            applied: engines.at(engine_index).readable(),
-        };
-        let candidates: Vec<Candidate> = responsive().map(candidate).collect();
+        let has_heartbeat = |engine_index: &usize| !self.missed.contains_key(engine_index);
+        let mut candidates = engines.candidates();
+        candidates.retain(|it| {
+            engines
+                .index_of(&it.name)
+                .as_ref()
+                .is_some_and(has_heartbeat)
+        });
         let chosen = choose(&candidates).and_then(|chosen| engines.index_of(&chosen.name));
         let chosen = chosen.ok_or("no replica is chosen")?;
-        responsive()
-            .try_for_each(|other| self.check_rank(self.ranks[chosen], self.ranks[other]))?;
+        let rank = |engine_index: usize| engines.at(engine_index).rank.get();
+        let mut responsive = (0..engines.count()).filter(has_heartbeat);
+        responsive.try_for_each(|other| self.check_rank(rank(chosen), rank(other)))?;
         Ok(chosen)
     }
 
-    fn check_rank(&self, chosen: Rank, other: Rank) -> Result<(), String> {
-        if chosen.tier < other.tier {
+    /// The lowest tier must win, and among equals the largest class.
+    fn check_rank(&self, chosen: (u8, u8), other: (u8, u8)) -> Result<(), String> {
+        let ((tier, class), (other_tier, other_class)) = (chosen, other);
+        if tier < other_tier {
             self.client.count(Occurrence::PromotedByTier);
-        } else if chosen.tier > other.tier || chosen.class < other.class {
+        } else if tier > other_tier || class < other_class {
             return Err(format!("the wrong replica, {chosen:?} before {other:?}"));
-        } else if chosen.class > other.class {
+        } else if class > other_class {
             self.client.count(Occurrence::PromotedByClass);
         }
         Ok(())

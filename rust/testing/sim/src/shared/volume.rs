@@ -174,7 +174,7 @@ impl Volume for ModelVolume {
             .next()
             .max(log.history.first_new_lsn());
         let last = base.offset(mtr.len() as u64 - 1);
-        let redo = aurora_proto::Redo::new(AssignedLsns { base, last }, ORIGIN, mtr.clone());
+        let redo = aurora_engine::Redo::new(AssignedLsns { base, last }, ORIGIN, mtr.clone());
         for record in redo.records() {
             let page_bytes = self.geometry.page_bytes;
             let replacement = reference(&record).map(|(blob, index)| {

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_control::growth::GrowthWatch;
+use aurora_engine::Redo;
 use aurora_page::{Geometry, Lsn, VolumeId};
-use aurora_proto::{AssignedLsns, Next, Redo, RedoLog, Refused, Volume, Writer};
+use aurora_proto::{AssignedLsns, Refused, Volume, Writer};
 use aurora_redo::{History, Mtr, PgBatch, Record};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -22,9 +23,6 @@ pub struct Appended {
     pub records: Vec<Record>,
 }
 
-/// The size limit of the redo stream for replicas. It is small, so that slow replicas sometimes miss redo.
-const STREAM_BYTES_MAX: usize = 48 << 10;
-
 /// State shared by a writer and its engines. A run has one thread, so the locks only satisfy `Sync`.
 #[derive(Debug)]
 pub struct SimVolume {
@@ -32,8 +30,6 @@ pub struct SimVolume {
     appended: Mutex<Vec<Appended>>,
     /// The last LSN and the commit time of every MTR, from which the checker computes replica lag.
     commits: Mutex<Vec<(Lsn, i64)>>,
-    /// The redo stream, once there are replicas.
-    stream: Mutex<Option<RedoLog>>,
     geometry: Geometry,
     segments: AtomicU64,
     pub(crate) growth: GrowthWatch,
@@ -52,7 +48,6 @@ impl SimVolume {
             writer: Mutex::new(writer),
             appended: Mutex::default(),
             commits: Mutex::default(),
-            stream: Mutex::default(),
             geometry,
             spent: history.first_new_lsn().prev(),
             first: Mutex::default(),
@@ -90,36 +85,6 @@ impl SimVolume {
     /// Takes the MTRs appended since the last call.
     pub fn take_appended(&self) -> Vec<Appended> {
         std::mem::take(&mut *self.appended.lock())
-    }
-
-    /// Starts the redo stream if necessary. Returns the LSN after which a new replica receives every MTR.
-    pub fn join_stream(&self) -> Lsn {
-        let writer = self.writer.lock();
-        let tip = writer.last_assigned_lsn();
-        let mut stream = self.stream.lock();
-        stream.get_or_insert_with(|| RedoLog::new(STREAM_BYTES_MAX, tip));
-        tip
-    }
-
-    /// The next step for a replica that has applied redo up to `applied`.
-    pub fn next_redo(&self, applied: Lsn, vdl: Lsn, count_max: usize) -> Next {
-        match &*self.stream.lock() {
-            Some(log) => log.next(applied, vdl, count_max),
-            None => Next::Nothing,
-        }
-    }
-
-    /// Returns the time of the oldest durable commit in the redo stream after the LSN `applied`.
-    pub(crate) fn behind(&self, applied: Lsn) -> Option<i64> {
-        let vdl = self.vdl();
-        self.stream.lock().as_ref()?.behind(applied, vdl)
-    }
-
-    /// Discards redo up to the position of the slowest replica.
-    pub fn trim_redo(&self, slowest: Lsn) {
-        if let Some(log) = &mut *self.stream.lock() {
-            log.trim(slowest);
-        }
     }
 }
 
@@ -164,9 +129,6 @@ impl Volume for SimVolume {
             time_us,
             records: redo.records().collect(),
         });
-        if let Some(log) = &mut *self.stream.lock() {
-            log.push(Arc::new(redo));
-        }
         Ok(numbered)
     }
 }

@@ -15,13 +15,12 @@ use aurora_net::Backoff;
 use aurora_os::error::{AtPath, Error, Result};
 use aurora_os::io::dir_lock::{is_free, kill_owner, last_owner};
 use aurora_os::io::members_file::{MembersFile, has_members};
-use aurora_os::util::clock::wall_us;
 use aurora_os::util::deadline::Deadline;
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_volume::telemetry::events::PLANNED;
 
-use crate::cluster::status::CacheStatus;
+use crate::cluster::status::InstanceStatus;
 use crate::shared::member::Core;
 use crate::shared::member::hand_over::close_in_background;
 use crate::shared::member::join::{Joined, NotJoined, RETRY, unresponsive_message};
@@ -76,7 +75,6 @@ impl Core {
     /// Applies the link's messages until it ends.
     fn follow(self: &Arc<Self>, joined: &mut Joined) -> io::Result<std::convert::Infallible> {
         let lease = joined.welcome.details.settings.lease();
-        let is_replica = self.owner_finder.is_replica();
         let (mut silence, mut reported) = (Duration::ZERO, None::<Instant>);
         let idle_limit = joined.welcome.details.settings.idle_heartbeat() * 3 / 2;
         let mut reads = Reads::default();
@@ -87,7 +85,7 @@ impl Core {
                 self.apply(message)?;
             }
             if reported.is_none_or(|reported| reported.elapsed() >= REPORT_EVERY) {
-                self.report(is_replica, backup_access.as_ref());
+                self.report(backup_access.as_ref());
                 self.review_ownership();
                 reported = Some(Instant::now());
             }
@@ -220,7 +218,7 @@ impl Core {
         }
         match self.state.apply(self, message).map_err(malformed)? {
             Applied::Mtr { pages, time_us } if self.owner_finder.is_replica() => {
-                self.instance.applied(pages, wall_us() - time_us);
+                self.instance.applied(pages, time_us);
             }
             Applied::Done | Applied::Mtr { .. } => {}
             Applied::Answered(ended) => self.wake(ended),
@@ -245,21 +243,15 @@ impl Core {
         Ok(())
     }
 
-    fn report(&self, is_replica: bool, backup_access: Option<&BackupAccess>) {
-        let (instance, engine) = (&self.instance, self.engine());
-        let points = engine.oldest_points();
-        let report = Report {
-            readable: engine.readable(),
-            cache: CacheStatus::of(&engine, self.hints.fetched()),
-            lag_p50_p99_us: if is_replica {
-                (instance.lag_us(50), instance.lag_us(99))
-            } else {
-                (0, 0)
-            },
-            rejoins: instance.progress().rejoins,
-            connections: instance.connections(),
+    fn report(&self, backup_access: Option<&BackupAccess>) {
+        let status = InstanceStatus {
             direct_bytes: (self.direct.as_ref())
                 .map_or(0, |it| it.sent_bytes.load(Ordering::Relaxed)),
+            ..InstanceStatus::of(&self.instance, self.hints.fetched())
+        };
+        let points = self.engine().oldest_points();
+        let report = Report {
+            status: Box::new(status),
             quiet_for: self.hand_overs.quiet_for(),
             backup_access: backup_access.cloned().map(Box::new),
         };

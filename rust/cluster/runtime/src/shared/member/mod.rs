@@ -42,11 +42,11 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use aurora_engine::member::{FollowedVolume, MemberState, Uplink};
-use aurora_engine::{Attempt, Engine, EngineConfig, EngineError, Stop};
+use aurora_engine::{Attempt, Engine, EngineError, Stop};
 use aurora_instance::instance::lock_wait::{LOCK_TIMEOUT_DEFAULT, LockWaiters};
 use aurora_instance::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use aurora_instance::instance::volume::InstanceVolume;
-use aurora_instance::instance::{Instance, InstanceSpec};
+use aurora_instance::instance::{Instance, InstanceSpec, engine_config};
 use aurora_net::Backoff;
 use aurora_os::encryption::Encryption;
 use aurora_os::error::{Error, Result};
@@ -184,15 +184,8 @@ impl Member {
             at,
             start.durable,
         ));
-        let config = EngineConfig {
-            cache_bytes: owner_finder.options.replica_cache_bytes(),
-            idle_page_us: owner_finder.options.idle_page_us(),
-            conflict_bytes: owner_finder.options.conflict_bytes,
-            tx_spill_bytes: owner_finder.options.transaction_spill_bytes,
-            replication: true,
-            free_memory: aurora_memory::free_for_commit,
-            ..EngineConfig::default()
-        };
+        let options = &owner_finder.options;
+        let config = engine_config(options, options.replica_cache_bytes());
         let followed = Arc::new(InstanceVolume::Followed(volume.clone()));
         let locks = uplink.locks(welcome.member_id);
         let sequencer = owner.as_ref().map(|owner| owner.cluster().engine());
@@ -214,7 +207,7 @@ impl Member {
         let identity = (owner_finder.session, owner_finder.member().role);
         let core = Arc::new(Core {
             state: MemberState::new(identity, welcome, volume.clone(), uplink),
-            instance: Arc::new(Instance::new(0, spec, engine, at)),
+            instance: Arc::new(Instance::new(0, spec, engine)),
             volume,
             sequencer: RwLock::default(),
             rank: AtomicU32::new(0),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aurora_engine::member::{self, MemberRole, OwnerProcess};
-use aurora_engine::{Attempt, Commit, Engine};
+use aurora_engine::{Attempt, Commit, Engine, MemoryLink};
 use aurora_instance::instance::volume::InstanceVolume;
 use aurora_os::error::{Error, Result};
 use aurora_os::util::clock::wall_us;
@@ -26,6 +26,8 @@ pub(super) struct Attached {
     pub joined: Instant,
     pub socket: Arc<Socket>,
     pub report: Mutex<Option<Report>>,
+    /// The MTRs that a replica has not reported as applied, from which its lag is measured.
+    pub unapplied: Option<MemoryLink>,
     /// When the last report arrived.
     pub reported: Mutex<Instant>,
     /// Held by the thread that serves the link.
@@ -37,12 +39,13 @@ pub(super) struct Attached {
 }
 
 impl Attached {
-    pub fn new(profile: Profile, socket: Arc<Socket>) -> Attached {
+    pub fn new(profile: Profile, socket: Arc<Socket>, unapplied: Option<MemoryLink>) -> Attached {
         Attached {
             profile,
             joined: Instant::now(),
             socket,
             report: Mutex::default(),
+            unapplied,
             reported: Mutex::new(Instant::now()),
             serving: Mutex::default(),
             may_commit: RwLock::new(false),

@@ -63,6 +63,7 @@ impl Link<'_, '_> {
         match served.map_err(malformed)? {
             Served::Done => {}
             Served::Status(report) => {
+                (peer.unapplied.iter()).for_each(|it| it.consume(report.status.readable));
                 *peer.report.lock() = Some(report);
                 *peer.reported.lock() = Instant::now();
             }

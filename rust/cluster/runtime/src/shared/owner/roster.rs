@@ -139,12 +139,15 @@ impl Server {
             opener: member.opener,
             is_returning: hello.returning.is_some(),
         };
+        // Only replicas lag. Other members catch up before they read.
+        let lags = member.role == MemberRole::Replica && hello.session != self.own_session;
+        let unapplied = lags.then(|| self.cluster.engine().open_link().0);
         Ok(Newcomer {
             member_id,
             name: self.name_for(hello, &self.hub.peers(), pid)?,
             role: member.role,
             outbox: outbox.clone(),
-            local: Attached::new(profile, socket.clone()),
+            local: Attached::new(profile, socket.clone(), unapplied),
         })
     }
 
@@ -236,41 +239,28 @@ impl Server {
         let mut peers = self.hub.peers();
         peers.sort_by_key(|peer| (!peer.is_own, peer.role));
         let status = |peer: &Arc<Peer>| {
-            let mut report = peer.report.lock().clone();
-            if let Some(report) = report.as_mut().filter(|_| peer.is_own) {
-                // The own member reports seldom while the feed is paused.
-                (report.readable, report.cache) = (sequencer.readable(), own_cache);
-                report.connections = self.own_follower.get().map_or(0, |it| it.connections());
-            }
-            let report = report.as_ref();
-            let readable = report.map(|report| report.readable).unwrap_or_default();
-            let is_owner = peer.is_own;
-            // Only replicas lag. Other members catch up before they read.
-            let lags = peer.role == MemberRole::Replica && !is_owner && report.is_some();
-            let (lag_lsns, since_us) = if lags {
-                self.hub.replica_lag(readable)
-            } else {
-                (0, None)
-            };
-            let (p50, p99) = report.map_or((0, 0), |report| report.lag_p50_p99_us);
-            InstanceStatus {
+            let reported = peer.report.lock().as_ref().map(|it| (*it.status).clone());
+            let has_reported = reported.is_some();
+            let mut status = InstanceStatus {
                 name: peer.name.clone(),
-                role: if is_owner { "writer" } else { peer.role.name() },
+                role: peer.role.name(),
                 is_worker: peer.role == MemberRole::Worker,
                 tier: peer.profile.tier,
                 class: CLASS_DEFAULT.to_owned(),
-                readable,
-                lag_ms: since_us.map_or(0.0, |since_us| {
-                    (wall_us() - since_us).max(0) as f64 / 1000.0
-                }),
-                lag_lsns,
-                shown_ms_p50: f64::from(p50) / 1000.0,
-                shown_ms_p99: f64::from(p99) / 1000.0,
-                rejoins: report.map_or(0, |report| report.rejoins),
-                connections: report.map_or(0, |report| report.connections),
-                direct_bytes: report.map_or(0, |report| report.direct_bytes),
-                cache: report.map(|report| report.cache).unwrap_or_default(),
+                ..reported.unwrap_or_default()
+            };
+            if peer.is_own {
+                // It runs on the sequencer, and reports seldom while the feed is paused.
+                (status.role, status.readable) = ("writer", sequencer.readable());
+                status.cache = own_cache;
+                status.connections = self.own_follower.get().map_or(0, |it| it.connections());
             }
+            if let Some(unapplied) = peer.unapplied.as_ref().filter(|_| has_reported) {
+                let (readable, durable) = (status.readable, self.hub.durable());
+                status.lag_ms = unapplied.lag_us(readable, durable, wall_us()) as f64 / 1000.0;
+                status.lag_lsns = durable.0.saturating_sub(readable.0);
+            }
+            status
         };
         peers.iter().map(status).collect()
     }

@@ -1,4 +1,4 @@
-//! Failover among the instances of one process.
+//! The instances of one process: which one serves a reader, which ones can be promoted, and the failover.
 //!
 //! They share one volume, so a failover needs neither crash recovery nor a new epoch. The old writer is fenced by
 //! changing its role under its commit lock.
@@ -8,17 +8,19 @@
 //! 1. Choose the target. In a planned failover, let it catch up while the old writer still writes.
 //! 2. Call [`WriterFailover::begin`]. Nobody can write from then on.
 //! 3. Wait until [`WriterFailover::last_assigned_lsn`] is durable, and pass the outcome to [`WriterFailover::finish`].
-//! 4. Keep the old writer as a replica or discard it, as the returned [`OldWriter`] says.
+//! 4. Keep the old writer as a replica or restart it, as the returned [`OldWriter`] says.
 
 use std::ops::Deref;
 
+use aurora_control::Candidate;
+use aurora_control::load_balancing::{Reader, pick};
 use aurora_page::{Lsn, skip_if_bug};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::engine::replica::{HandOver, Role};
 
-/// The operations that a [`WriterFailover`] needs from its driver. No method waits for storage.
+/// What a driver knows of its instances, and the choices that follow from that. No method waits for storage.
 pub trait InstanceSet {
     /// The volume that the instances share.
     type Volume: Volume;
@@ -29,16 +31,45 @@ pub trait InstanceSet {
 
     /// The name of an instance.
     fn name(instance: &Self::Instance) -> &str;
+    /// The promotion tier of an instance, and the rank of its class.
+    fn rank(instance: &Self::Instance) -> (u8, u8);
+    /// The number of views and transactions that are open at an instance.
+    fn connections(instance: &Self::Instance) -> usize;
+    /// Builds the error for a replica that cannot catch up to `expected`.
+    fn lag_error(replica: &Self::Instance, expected: Lsn) -> Self::Error;
     /// All instances but the writer.
     fn replicas(&self) -> Vec<Self::Instance>;
     /// Creates a replica with an empty cache, to be promoted in place of the old writer.
     fn restart(&self, old: &Self::Instance) -> Result<Self::Instance, Self::Error>;
-    /// Makes a replica apply its pending redo. Returns false if there was none.
+    /// Calls [`Engine::follow_link`] for all pending redo, and returns its result.
     fn follow(&self, replica: &Self::Instance) -> Result<bool, Self::Error>;
-    /// Builds the error for a replica that cannot catch up to `expected`.
-    fn lag_error(replica: &Self::Instance, expected: Lsn) -> Self::Error;
-    /// Subscribes the old writer to the redo stream at the stream's current end, and returns that LSN.
-    fn join_stream(&self, old: &Self::Instance) -> Lsn;
+
+    /// The replicas that could become the writer.
+    fn candidates(&self) -> Vec<Candidate> {
+        let candidate = |replica: &Self::Instance| {
+            let (tier, class) = Self::rank(replica);
+            Candidate {
+                name: Self::name(replica).to_owned(),
+                tier,
+                class,
+                applied: replica.readable(),
+            }
+        };
+        let replicas = self.replicas();
+        let living = replicas.iter().filter(|replica| !replica.is_crashed());
+        living.map(candidate).collect()
+    }
+
+    /// Picks the instance for a new reader, or `None` if all have crashed. `turn` counts the picks, and breaks ties.
+    fn pick_reader(among: &[Self::Instance], turn: usize, now_us: i64) -> Option<&Self::Instance> {
+        let reader = |instance: &Self::Instance| Reader {
+            is_responsive: !instance.is_crashed(),
+            connections: Self::connections(instance),
+            lag_us: (!instance.link().has_gap()).then(|| instance.link_lag_us(now_us)),
+        };
+        let readers: Vec<_> = among.iter().map(reader).collect();
+        pick(&readers, turn).map(|index| &among[index])
+    }
 }
 
 /// The fate of the old writer.
@@ -110,18 +141,22 @@ impl<S: InstanceSet> WriterFailover<S> {
                 return Err(error);
             }
         };
-        // Subscribe the old writer to the redo stream before the promotion, so that it misses no MTR of the new writer.
-        let joined = follows.then(|| set.join_stream(&old));
+        if follows {
+            old.begin_following();
+        }
         let (name, last_time_us) = (S::name(&target).to_owned(), handover.last_time_us());
         target.promote(is_trusted.then_some(handover), last_time_us);
         for replica in set.replicas().iter().filter(|it| S::name(it) != name) {
             replica.set_writer(&name);
         }
-        let fate = joined.map_or(OldWriter::Dropped, |_| OldWriter::Follows);
+        let fate = match follows {
+            true => OldWriter::Follows,
+            false => OldWriter::Dropped,
+        };
         let installed = install(target, fate);
         // Demote last: a replica rejects writes, whereas a fenced engine makes them wait for the new writer.
-        if let Some(joined) = joined {
-            old.become_replica(&name, joined);
+        if follows {
+            old.set_writer(&name);
         }
         Ok((installed, fate))
     }
