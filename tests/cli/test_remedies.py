@@ -37,6 +37,14 @@ def test_the_errors_of_a_load_name_its_flags(shop: Path, tmp_path: Path, capsys)
         assert expected in capsys.readouterr().err
 
 
+def test_an_error_of_the_engine_quotes_a_row_unchanged(shop: Path, tmp_path: Path, capsys) -> None:
+    with au.open(shop) as db:
+        db.sql("CREATE TABLE words (word text PRIMARY KEY)")
+    (file := tmp_path / "rows.csv").write_text("word\na key= b\na key= b\n")
+    assert main(["load", str(shop), "words", str(file)]) != 0
+    assert "a key= b" in capsys.readouterr().err
+
+
 def test_in_python_the_same_error_names_the_argument(shop: Path, tmp_path: Path) -> None:
     (file := tmp_path / "rows.csv").write_text("id,x\n1,2\n")
     with au.open(shop) as db, pytest.raises(au.exceptions.UnknownColumn, match=r"pass columns=\{'x': None\}") as caught:

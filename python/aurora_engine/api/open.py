@@ -26,6 +26,7 @@ from aurora_engine._util.arguments import (
     node_directory,
     seconds_of,
 )
+from aurora_engine._util.wording import argument, worded
 from aurora_engine.api import Cluster
 from aurora_engine.api.drill import Drills
 from aurora_engine.api.drill_space import DrillSpace, check_drill_directory, remove_killed_drills
@@ -367,7 +368,7 @@ def _start_drills(cluster: Cluster, place: Place, every: dt.timedelta | None, sp
         return
     status = cluster.status()
     if status.backup is None:
-        message = "option backup_drill requires a backup; also pass backup="
+        message = worded("option backup_drill requires a backup; also pass ", argument("backup"))
         raise InvalidOption(message, option="backup_drill", expected="backup=", got="none")
     # A paused backup makes no requests.
     if status.backup.state != "paused":

@@ -6,24 +6,24 @@ import argparse
 import re
 
 from aurora_engine._util.wording import Wording
-from aurora_engine.exceptions import AuroraError
+from aurora_engine.exceptions import AuroraError, BackupFailed
 
 _FILES = {"key": "key_file", "backup_key": "backup_key_file"}
 """The arguments that a flag reads from a file."""
 _IN_ENGINE_REMEDIES = re.compile(r"(?<= )(backup|backup_key|cluster|key|name|writers)=(?: or --\1)?(?=[ ,;:]|$)")
-"""The compiled module's messages are plain text. Their remedies name these arguments."""
+"""The compiled module's messages are plain text. Those of a backup, and of too many writers, name these arguments."""
 
 
 def in_flags(error: Exception, command: argparse.ArgumentParser) -> str:
     """Returns an error's message, with the command's flag for each argument that has one."""
     if not isinstance(error, AuroraError):
         return str(error)
-    flags, text = _flags_of(command), error.args[0]
-    if isinstance(text, Wording):
-        message = text.with_flags(flags)
-    else:
-        message = _IN_ENGINE_REMEDIES.sub(lambda found: flags.get(found[1], found[0]), text)
-    option = error.details.get("option")
+    flags, message, option = _flags_of(command), error.args[0], error.details.get("option")
+    if isinstance(message, Wording):
+        message = message.with_flags(flags)
+    elif isinstance(error, BackupFailed) or option == "writers":
+        # Other errors may quote the user's rows, which must stay as they are.
+        message = _IN_ENGINE_REMEDIES.sub(lambda found: flags.get(found[1], found[0]), message)
     subject, colon, fault = message.partition(": ")
     return flags[option] + colon + fault if option in flags and subject in (option, f"option {option}") else message
 
