@@ -13,6 +13,7 @@
 //! | `opener` | recovery: fence, plan, and copy until a write quorum has everything [11][12] |
 //! | `roster` | after that: whose answers count, and what must be sent again [20] |
 //! | `reads` | which copy a read goes to next, and what that copy must have [21] |
+//! | `dispatch` | which copy scans which pages, and which answers count |
 //! | `upload` | a blob on its way to a write quorum |
 //! | `questions` | whether the writer's epoch is the newest [18], and which commit belongs to a time or an LSN |
 //! | `membership` | a change of the nodes of groups: moves, and a zone that leaves or rejoins the quorum |
@@ -23,6 +24,7 @@
 #![forbid(unsafe_code)]
 
 pub mod clean_shutdown;
+mod dispatch;
 mod manifest_recovery;
 mod manifest_writer;
 mod membership;
@@ -37,6 +39,7 @@ mod tails;
 mod testing;
 mod upload;
 
+pub use dispatch::{Attempt, Dispatch, Pace, Task};
 pub use manifest_recovery::{Doubt, Rebuilt, plan_manifest, rebuild_manifest};
 pub use manifest_writer::{ManifestWriter, Register, Written};
 pub use membership::{Change, Groups, MembershipChange, Outcome};

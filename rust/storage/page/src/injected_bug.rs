@@ -181,6 +181,8 @@ pub enum Bug {
     RangeCutShort,
     /// Store: a scan gets a sealed leaf without the changes made since it was sealed.
     PatchesIgnored,
+    /// Dispatch: pages count twice in a scan if two copies answer for them.
+    PagesFoldedTwice,
     /// Store: a clone omits the records that its source holds only in memory.
     ForkForgetsMemory,
     /// Store: a clone begins without the blobs that its layers refer to.
@@ -332,7 +334,7 @@ pub enum Bug {
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Bug; 128] = [
+    pub const ALL: [Bug; 129] = [
         Bug::ReadOnlyAboveVdl,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -391,6 +393,7 @@ impl Bug {
         Bug::BlobCollectedEarly,
         Bug::RangeCutShort,
         Bug::PatchesIgnored,
+        Bug::PagesFoldedTwice,
         Bug::ForkForgetsMemory,
         Bug::ForkWithoutBlobs,
         Bug::RangeHoleAccepted,

@@ -12,20 +12,14 @@ use crate::workloads::Workload;
 /// A bug that can be injected into a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InjectedBug {
-    /// A scan aggregates a page twice if two copies return it.
-    PagesFoldedTwice,
     /// A bug injected into a production crate.
     In(Bug),
 }
 
 impl InjectedBug {
-    /// The bugs that are injected into the simulator's drivers.
-    pub const DRIVER_BUGS: [InjectedBug; 1] = [InjectedBug::PagesFoldedTwice];
-
     /// All injectable bugs.
     pub fn all() -> impl Iterator<Item = InjectedBug> {
-        let product = Bug::ALL.into_iter().map(InjectedBug::In);
-        InjectedBug::DRIVER_BUGS.into_iter().chain(product)
+        Bug::ALL.into_iter().map(InjectedBug::In)
     }
 
     /// The scenario needed to expose this bug, if it needs a particular one.
@@ -54,7 +48,7 @@ impl InjectedBug {
                 | Bug::LogOnlyCopyHidesTruncation
                 | Bug::GivenUpBetweenRecords,
             ) => Some(Scenario::Tails),
-            InjectedBug::PagesFoldedTwice | InjectedBug::In(Bug::PatchesIgnored) => {
+            InjectedBug::In(Bug::PagesFoldedTwice | Bug::PatchesIgnored) => {
                 Some(Scenario::Database(Workload::Scans))
             }
             InjectedBug::In(Bug::ForkForgetsMemory | Bug::ForkWithoutBlobs) => {
@@ -132,7 +126,6 @@ impl InjectedBug {
     pub fn name(self) -> String {
         match self {
             InjectedBug::In(fault) => format!("{fault:?}"),
-            shell => format!("{shell:?}"),
         }
     }
 }

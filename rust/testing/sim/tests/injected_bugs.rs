@@ -73,7 +73,7 @@ const EXPECTED: &[Expected] = &[
     (In(Bug::ReplacedAtOnce), Managed, "moves:"),
     (In(Bug::DrainIgnored), Managed, "moves:"),
     (In(Bug::DebtForgotten), Managed, "repairs:"),
-    (InjectedBug::PagesFoldedTwice, Database(Scans), "scans:"),
+    (In(Bug::PagesFoldedTwice), Database(Scans), "scans:"),
     (In(Bug::PatchesIgnored), Database(Scans), "scans:"),
     (In(Bug::LogOnlyCopyTrimsEarly), Tails, "[10]"),
     (In(Bug::LogOnlyCopyHidesTruncation), Tails, "[21]"),

@@ -1,18 +1,23 @@
-//! Runs a query plan over a cached extent and accumulates (*folds*) the rows into a partial result. Both embedded
-//! clusters and storage servers use this.
+//! Runs a query plan over extents, and accumulates (*folds*) their rows into a partial result. Both embedded clusters
+//! and storage servers use this.
 
 use std::sync::Arc;
 
 use aurora_os::error::{Error, Result};
 use aurora_os::util::cpu_yield::yield_cpu;
 use aurora_os::util::interrupt::{Interrupt, check_interrupt};
-use aurora_page::{LeafRef, ObjectId, Page};
+use aurora_page::{LeafRef, ObjectId, OverflowRef, Page, PageId};
 use aurora_scan::{Job, OverflowFetcher, Partial, ScanError, prefetch_value};
-use aurora_store::ScanPage;
+use aurora_store::{ColumnChoice, ScanPage, Scanned};
 
+use crate::query::long_reads::LongReads;
+use crate::query::stats::ScanReport;
 use crate::scan_cache::ScanCache;
-use crate::scan_cache::extent::CachedExtent;
+use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
 use crate::scan_cache::runs::CachedRun;
+
+/// A caller's two callbacks: its interrupt, and the one that receives the progress.
+pub type Caller<'c> = (&'c dyn Fn() -> bool, &'c (dyn Fn(u64, u64) + Sync));
 
 /// A query failure: either a cluster error, or an error in evaluating the plan.
 #[derive(Debug, thiserror::Error)]
@@ -36,7 +41,18 @@ impl QueryError {
     }
 }
 
-/// Runs a query's plan over cached extents.
+/// The results of the first `report.parts` extents of a scan.
+#[derive(Default)]
+pub struct Folds {
+    /// The partial results that are in memory.
+    pub partials: Vec<Partial>,
+    /// The leaves that are candidates for repacking.
+    pub loose: Vec<UsedPages>,
+    /// The scan's statistics.
+    pub report: ScanReport,
+}
+
+/// Runs a query's plan over extents, through the scan cache.
 pub struct ExtentEvaluator<'f> {
     /// The cache of scanned leaves.
     pub cache: &'f ScanCache,
@@ -53,8 +69,39 @@ fn plain_leaf(page: &Page) -> Result<LeafRef<'_>> {
 }
 
 impl ExtentEvaluator<'_> {
-    /// Adds an extent's rows to `partial`, and returns the bytes scanned.
+    /// Adds an extent's rows to `partial`, and its statistics to `folds`. Returns the extent as it was scanned.
+    ///
+    /// `read` supplies the pages that the cache lacks, all before any is folded. So no row counts twice if a node fails
+    /// midway. `read_long` supplies overflow values.
     pub fn fold(
+        &self,
+        (used, point): (UsedPages, &ScanPoint<'_>),
+        read: impl FnOnce(&[PageId], Option<Arc<dyn ColumnChoice>>) -> Result<Vec<Scanned>>,
+        read_long: impl Fn(OverflowRef) -> Result<Vec<u8>>,
+        (partial, folds): (&mut Partial, &mut Folds),
+    ) -> Result<Arc<CachedExtent>, QueryError> {
+        let mut cached = u64::from(used.bits.count_ones());
+        let extent = match self.cache.get(used.extent, point.scan) {
+            Some(kept) if kept.serves(used, point) => kept,
+            kept => (self.cache).renew(used, kept.as_ref(), point, |missing, choice| {
+                cached -= missing.len() as u64;
+                read(missing, choice)
+            })?,
+        };
+        let loose = extent.loose_leaves(self.table);
+        folds.loose.extend((loose.bits != 0).then_some(loose));
+        let long_reads = LongReads::new(self.interrupt);
+        let mut long = |reference| long_reads.read(reference, || read_long(reference));
+        let bytes = self.fold_cached((used.extent, &extent), partial, &mut long);
+        long_reads.finish()??;
+        folds.report.bytes_scanned += bytes?;
+        folds.report.pages_cached += cached;
+        folds.report.parts += 1;
+        Ok(extent)
+    }
+
+    /// Returns the bytes scanned.
+    fn fold_cached(
         &self,
         (extent_index, extent): (u64, &Arc<CachedExtent>),
         partial: &mut Partial,

@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 
 use crate::query::batch_size::BatchSize;
 use crate::query::ordered_pages::LastExtent;
+use crate::query::stats::ScanReport;
 use crate::scan_cache::columns::ColumnRun;
 use crate::scan_cache::runs::leaf_bytes;
 
@@ -121,6 +122,9 @@ pub trait Leaves: Send + Sync {
     /// Reads a value from overflow pages.
     fn read_overflow(&self, reference: OverflowRef, is_cancelled: Interrupt<'_>)
     -> Result<Vec<u8>>;
+
+    /// Adds the reads of the storage nodes since the last call to a report.
+    fn report(&self, _: &mut ScanReport) {}
 }
 
 /// A unit of work: consecutive leaves that should fill about one batch, and the progress through them.
@@ -176,9 +180,9 @@ pub struct PartOutput {
 pub struct BatchMaker {
     /// Reads the leaves.
     pub reader: PageReader,
-    pub(crate) table: ObjectId,
-    pub(crate) low: Option<KeyBuf>,
-    pub(crate) high: Option<KeyBuf>,
+    table: ObjectId,
+    low: Option<KeyBuf>,
+    high: Option<KeyBuf>,
     pub(crate) at: Lsn,
     output: Schema,
     memory_share: Share,

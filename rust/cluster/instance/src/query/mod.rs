@@ -1,18 +1,28 @@
 //! Parallel query and ordered scans.
+//!
+//! If the storage nodes are in this process, `scan` and `ordered` call them directly. Otherwise:
+//!
+//! ```text
+//!   gather, remote_rows ──> link ── ScanRequest ──> a storage server, the owner or a replica ──> run
+//!          merge        <──      <── ScanReply ────
+//! ```
 
 pub mod batch_size;
 pub mod fold;
+pub mod gather;
 mod group_partitions;
 pub mod head;
-mod hedge;
 pub mod leaf_batches;
+pub mod link;
 pub mod long_reads;
+pub mod message;
 pub mod on_servers;
 pub mod ordered;
 pub mod ordered_pages;
 pub(crate) mod partition;
 pub mod pushdown;
-pub mod rows_on_servers;
+mod remote_rows;
+pub mod run;
 pub mod scan;
 pub mod spill;
 mod spill_blocks;

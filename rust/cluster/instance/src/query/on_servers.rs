@@ -1,72 +1,38 @@
-//! Parallel query on storage servers: the plan goes out, and partial results come back.
+//! The link of a scan to the storage servers.
 //!
-//! ```text
-//!   extents --> tasks of adjacent extents --> sent to the copies round-robin --> partial results --> merged
-//! ```
-//! A task goes to another copy if its node fails, refuses or is late, and only the first answer counts. All instances
-//! choose the same node for a given extent, so that several nodes do not cache the same data.
+//! All instances choose the same node for a given extent, so that several nodes do not cache the same data.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use aurora_coordinator::read_point;
-use aurora_engine::{EngineError, Table};
-use aurora_node::wire::Called;
+use aurora_coordinator::{Attempt, Task, read_point};
+use aurora_engine::EngineError;
+use aurora_node::wire::{self, Called};
 use aurora_os::error::{Error, Result};
-use aurora_os::util::clock::micros;
-use aurora_os::util::interrupt::check_interrupt;
-use aurora_page::{Geometry, Lsn, ObjectId};
+use aurora_page::{Geometry, Lsn};
 use aurora_proto::{NodeId, NodeSet, Volume};
 use aurora_redo::{History, PgId};
-use aurora_scan::{Job, Partial};
 use aurora_volume::remote::client::{Exchange, NodeClient, Route};
-use aurora_volume::remote::work::{
-    Bytes, Extent, Fold, Folded, Lane, RequiredState, Work, result_of,
-};
+use aurora_volume::remote::work::{Bytes, Lane, RequiredState, Work};
 use aurora_volume::volume::change_clock::ChangeClock;
 use aurora_volume::volume::group_of;
 
 use crate::query::Query;
-use crate::query::fold::QueryError;
-use crate::query::head::Head;
-use crate::query::hedge::{NextCopy, late_after, next_copy};
-use crate::query::spill::{Scanned, Spill, spill_share};
-use crate::query::stats::{NodeReport, ScanReport};
+use crate::query::fold::{Caller, QueryError};
+use crate::query::gather::Gathering;
+use crate::query::link::{ScanLink, Waiter};
+use crate::query::message::{Pages, ScanAnswer, ScanFault, ScanPlan, ScanRequest};
 use crate::scan_cache::extent::UsedPages;
 
 /// Each aligned range of this many extents goes to one node, as one task.
 const TASK_EXTENTS: u64 = 16;
-/// The maximum number of tasks in flight at one node, not counting hedged requests.
-const IN_FLIGHT_MAX: usize = 4;
-/// The size limit of an encoded plan. A larger one, such as one with the keys of a large join, would cost more to send
-/// than the pages cost to fetch.
-const JOB_BYTES_MAX: usize = 4 << 20;
-/// A task lists up to this many other protection groups of the table, from which the node may read overflow values.
-pub(super) const OTHER_GROUPS_MAX: usize = 64;
-/// The limit of [`Gather::Few`], as `(base, divisor)`: at most `base + scanned / divisor` rows pass the filter.
-const FEW_ROWS: (u64, u64) = (16 << 10, 16);
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
-
-/// A caller's two callbacks: its interrupt, and the one that receives the progress.
-pub type Caller<'c> = (&'c dyn Fn() -> bool, &'c (dyn Fn(u64, u64) + Sync));
-/// The result of a scan on the storage servers, or `None` if they did not run it.
-pub type Outcome = Result<Option<(Scanned, ScanReport)>, QueryError>;
-/// The statistics and partial result from one replica, for a query that is split among replicas.
-pub type Share = (NodeReport, Folded);
-
-/// Limits the size of the result that an instance collects from the storage nodes. Beyond the limit, the pushed-down
-/// scan is abandoned and returns `None`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Gather {
-    /// Collect any result, spilling to files if necessary.
-    All,
-    /// Collect the result only if it fits in memory.
-    Unspilled,
-    /// Collect the result only if it fits in memory and few rows pass the filter. Many rows are cheaper to transfer as
-    /// pages.
-    Few,
-}
+/// A task fails if the last available copy has not answered for this long.
+const TASK_LIMIT_US: u64 = 30_000_000;
+/// A request lists this many protection groups on each side of its own, from which the node may read overflow values.
+/// Those are usually stored near their leaves.
+const NEAR_GROUPS: usize = 32;
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// An instance's view of the storage servers at a read point.
 pub struct Servers<'s> {
@@ -76,360 +42,167 @@ pub struct Servers<'s> {
     pub geometry: Geometry,
     /// The volume epoch.
     pub epoch: u64,
-    /// The read point.
-    pub at: Lsn,
     /// The LSN of each page's last change, with which the nodes validate their caches.
     pub changes: &'s ChangeClock,
     /// Returns the nodes of a protection group, and the SCL that a copy needs to serve the read point.
     pub locate: &'s dyn Fn(PgId) -> (NodeSet, Lsn),
     /// Slow or unresponsive nodes, which are tried last.
     pub slow: NodeSet,
-    /// Returns the place for results that outgrow memory.
-    pub spill: &'s dyn Fn(&Arc<Job>) -> Spill,
     /// Receives the leaves that the nodes could not read by column, as candidates for repacking into column runs.
     pub repack: &'s dyn Fn(Vec<UsedPages>),
 }
 
-struct Task {
-    pg: PgId,
-    /// The extents whose results are not merged yet.
-    extents: Vec<Extent>,
-    /// The copies that have not been asked, in order of preference.
-    unasked: VecDeque<NodeId>,
-    /// The copies that may still answer. `sent` is the time of the last request.
-    awaited: NodeSet,
-    sent: Instant,
-}
-
-/// One request in flight: `(task id, the task's extent count when sent, target node, time sent)`.
-type Attempt = (usize, usize, NodeId, Instant);
-
-struct Run<'r> {
-    servers: &'r Servers<'r>,
+/// Requests in flight to the storage servers.
+pub struct ServerLink<'s> {
+    servers: &'s Servers<'s>,
     routes: BTreeMap<NodeId, Route>,
+    /// The results of [`Servers::locate`] so far.
     groups: BTreeMap<PgId, (NodeSet, Lsn)>,
-    table: ObjectId,
-    job: Bytes,
-    /// The unfinished tasks.
-    tasks: BTreeMap<usize, Task>,
-    exchange: Exchange<'r, Attempt>,
-    slow: NodeSet,
-    slowest: Option<Duration>,
+    exchange: Exchange<'s, (Attempt, Instant)>,
 }
 
-/// The results so far.
-struct Merged {
-    total: Partial,
-    spill: Option<Spill>,
-    report: ScanReport,
-}
-
-/// Encodes a plan for the storage servers. Returns `None` if it is too large to send.
-pub fn encode_job(job: &Job) -> Option<Vec<u8>> {
-    job.encode().filter(|it| it.len() <= JOB_BYTES_MAX)
-}
-
-/// Returns the segment of an extent, and the round-robin position that chooses its node.
-fn placement(geometry: Geometry, used: &UsedPages) -> (u64, u64) {
-    (geometry.segment_of(used.first), used.extent / TASK_EXTENTS)
-}
-
-/// Returns the protection groups that store the given extents.
-pub fn groups_of(geometry: Geometry, parts: &[UsedPages]) -> Vec<PgId> {
-    let groups = parts.iter().map(|it| group_of(geometry, it.first));
-    groups.collect::<BTreeSet<PgId>>().into_iter().collect()
-}
-
-/// Groups the extents of a scan into tasks, each of which goes to one node.
-pub fn tasks_of(geometry: Geometry, parts: &[UsedPages]) -> impl Iterator<Item = &[UsedPages]> {
-    parts.chunk_by(move |a, b| placement(geometry, a) == placement(geometry, b))
+/// Divides extents into ranges, each of which goes to one node.
+pub fn ranges_of(geometry: Geometry, extents: &[UsedPages]) -> Vec<Range<usize>> {
+    let place = |it: &UsedPages| (geometry.segment_of(it.first), it.extent / TASK_EXTENTS);
+    let (chunks, mut end) = (extents.chunk_by(|a, b| place(a) == place(b)), 0);
+    let range = |chunk: &[UsedPages]| {
+        end += chunk.len();
+        end - chunk.len()..end
+    };
+    chunks.map(range).collect()
 }
 
 impl Servers<'_> {
-    /// Merges one partial result into the total. Returns false if the total now exceeds what `gather` allows.
-    fn merge(
-        &self,
-        into: &mut Merged,
-        folded: &Folded,
-        (job, gather): (&Arc<Job>, Gather),
-    ) -> Result<bool, QueryError> {
-        let Merged {
-            total,
-            spill,
-            report,
-        } = into;
-        total.merge_wire(&folded.partial)?;
-        let (counters, is_full) = (total.counters, total.is_over(spill_share(job, 1)));
-        let are_many = counters.rows_passed > FEW_ROWS.0 + counters.rows_scanned / FEW_ROWS.1;
-        if gather != Gather::All && is_full || gather == Gather::Few && are_many {
-            return Ok(false);
-        }
-        if is_full {
-            spill.get_or_insert_with(|| (self.spill)(job)).take(total)?;
-        }
-        report.parts += folded.extents as u64;
-        report.pages_cached += folded.pages_cached;
-        report.bytes_scanned += folded.bytes_scanned;
-        Ok(true)
-    }
-
-    /// Runs a job on the storage servers over some pages of a table, and merges in `shares`, the partial results from
-    /// replicas. Returns `None` if the servers cannot run it. The caller then runs it locally, which also produces the
-    /// exact error if the plan fails on a row.
-    pub fn scan(
-        &self,
-        (table, parts, groups): (ObjectId, &[UsedPages], &[PgId]),
-        (job, gather, shares): (&Arc<Job>, Gather, &[Share]),
-        (interrupt, on_progress): Caller<'_>,
-    ) -> Outcome {
-        let begun = Instant::now();
-        let Some(encoded) = encode_job(job) else {
-            return Ok(None);
-        };
-        let mut run = self.plan((table, parts, groups), Bytes(encoded));
-        let mut merged = Merged {
-            total: Partial::new(job.clone()),
-            spill: None,
-            report: ScanReport::default(),
-        };
-        for (replica, folded) in shares {
-            merged.report.replicas.push(replica.clone());
-            if !self.merge(&mut merged, folded, (job, gather))? {
-                return Ok(None);
-            }
-        }
-        let all = merged.report.parts + parts.len() as u64;
-        let (mut nodes, mut loose) = (BTreeMap::<NodeId, (u64, u64)>::new(), Vec::new());
-        while !run.tasks.is_empty() {
-            on_progress(merged.report.parts, all);
-            check_interrupt(interrupt)?;
-            if !run.send_due()? {
-                return Ok(None);
-            }
-            let Some((attempt @ (.., node, sent), called)) = run.exchange.next(POLL_INTERVAL)
-            else {
-                continue;
-            };
-            let Some(folded) = run.take(attempt, &called) else {
-                continue;
-            };
-            if !self.merge(&mut merged, &folded, (job, gather))? {
-                return Ok(None);
-            }
-            let used = |&(extent, first, bits)| UsedPages {
-                extent,
-                first,
-                bits,
-            };
-            loose.extend(folded.loose.iter().map(used));
-            if let Called::Done(bytes) = called {
-                merged.report.bytes_returned += bytes.len() as u64;
-            }
-            let (pages, took_us) = nodes.entry(node).or_default();
-            (*pages, *took_us) = (*pages + folded.pages, *took_us + micros(sent.elapsed()));
-        }
-        let Merged {
-            total,
-            spill,
-            report,
-        } = merged;
-        (self.repack)(loose);
-        let threads = (nodes.len() + shares.len()) as u64;
-        let named = |(node, done)| (&*run.routes[&node].endpoint.address, done);
-        let report = ScanReport {
-            at: self.at,
-            threads,
-            counters: total.counters,
-            spilled: spill.is_some(),
-            nodes: NodeReport::of_all(nodes.into_iter().map(named)),
-            took_us: micros(begun.elapsed()),
-            ..report
-        };
-        let scanned = Scanned::of(total, spill)?;
-        Ok(Some((scanned, report)))
-    }
-
-    fn plan(
-        &self,
-        (table, parts, groups): (ObjectId, &[UsedPages], &[PgId]),
-        job: Bytes,
-    ) -> Run<'_> {
-        let extent = |used: &UsedPages| Extent {
-            number: used.extent,
-            first: used.first,
-            bits: used.bits,
-            changed: (used
-                .among(u64::MAX)
-                .map(|page| self.changes.newest(page))
-                .max())
-            .unwrap_or_default(),
-        };
-        let groups: BTreeMap<_, _> = groups.iter().map(|pg| (*pg, (self.locate)(*pg))).collect();
-        let task = |parts: &[UsedPages]| {
-            let (segment, turn) = placement(self.geometry, &parts[0]);
-            let pg = PgId(segment as u32);
-            let (holders, _) = groups[&pg];
-            let mut unasked: VecDeque<NodeId> = holders.iter().collect();
-            // Add the segment's number, because with small segments many groups have the same round-robin position.
-            unasked.rotate_left((turn + segment) as usize % holders.len().max(1));
-            Task {
-                pg,
-                extents: parts.iter().map(extent).collect(),
-                unasked,
-                awaited: NodeSet::EMPTY,
-                sent: Instant::now(),
-            }
-        };
-        let tasks = tasks_of(self.geometry, parts).map(task);
+    /// Opens a link to the servers.
+    pub fn link(&self) -> ServerLink<'_> {
         let routes = self.client.routes();
-        Run {
+        ServerLink {
             servers: self,
             routes: routes.iter().map(|it| (it.id(), it.clone())).collect(),
-            tasks: tasks.enumerate().collect(),
-            groups,
-            table,
-            job,
+            groups: BTreeMap::new(),
             exchange: self.client.exchange(),
-            slow: self.slow,
-            slowest: None,
         }
+    }
+
+    /// Asks the servers for the rest of a parallel query. Returns `None` if it remains incomplete.
+    pub fn gather(
+        &self,
+        gathering: &mut Gathering<'_>,
+        caller: Caller<'_>,
+    ) -> Result<Option<()>, QueryError> {
+        gathering.ask(&mut self.link(), caller)?;
+        if !gathering.is_complete() {
+            return Ok(None);
+        }
+        (self.repack)(std::mem::take(&mut gathering.loose));
+        let report = &mut gathering.report;
+        report.threads = (report.nodes.len() + report.replicas.len()) as u64;
+        Ok(Some(()))
     }
 }
 
-impl Run<'_> {
-    /// Sends the unassigned tasks, and resends those whose node is late. Returns false if a task has no copy left to
-    /// try.
-    fn send_due(&mut self) -> Result<bool> {
-        let up = self.routes.iter().filter(|(_, it)| it.is_up(Lane::Bulk));
-        let up: NodeSet = up.map(|(node, _)| *node).collect();
-        let late = late_after(self.slowest);
-        let mut load = BTreeMap::<NodeId, usize>::new();
-        for node in self
-            .tasks
-            .values()
-            .take(self.window())
-            .flat_map(|it| it.awaited)
-        {
-            *load.entry(node).or_default() += 1;
-        }
-        let (window, mut due) = (self.window(), Vec::new());
-        for (task_id, task) in self.tasks.iter_mut().take(window) {
-            task.awaited = task.awaited.intersection(up);
-            task.unasked.retain(|node| up.contains(*node));
-            if !task.awaited.is_empty() && task.sent.elapsed() < late {
-                continue;
-            }
-            self.slow = self.slow.union(task.awaited);
-            let waited = (!task.awaited.is_empty()).then(|| task.sent.elapsed());
-            let at = match next_copy(
-                task.unasked.iter().copied(),
-                self.slow,
-                waited,
-                self.slowest,
-            ) {
-                NextCopy::At(at) => at,
-                NextCopy::Wait => continue,
-                NextCopy::NoneLeft => return Ok(false),
-            };
-            let load = load.entry(task.unasked[at]).or_default();
-            if (*load < IN_FLIGHT_MAX || !task.awaited.is_empty())
-                && let Some(node) = task.unasked.remove(at)
-            {
-                *load += 1;
-                (task.awaited, task.sent) = (task.awaited.with(node), Instant::now());
-                due.push((*task_id, node));
-            }
-        }
-        due.into_iter()
-            .try_for_each(|(task_id, node)| self.send(task_id, node))?;
-        Ok(true)
+impl ServerLink<'_> {
+    fn locate(&mut self, pg: PgId) -> (NodeSet, Lsn) {
+        *(self.groups.entry(pg)).or_insert_with(|| (self.servers.locate)(pg))
     }
 
-    /// Returns the number of unfinished tasks that each poll examines. The bound keeps its cost independent of the
-    /// table's size.
-    fn window(&self) -> usize {
-        4 * IN_FLIGHT_MAX * self.routes.len().max(1)
+    fn groups_of(&self, pages: &Pages) -> BTreeSet<PgId> {
+        let group = |page| group_of(self.servers.geometry, page);
+        pages.first_pages().into_iter().map(group).collect()
     }
 
-    fn send(&mut self, task_id: usize, node: NodeId) -> Result<()> {
-        let (task, servers) = (&self.tasks[&task_id], self.servers);
-        let earlier = self
-            .groups
-            .range(..=task.pg)
-            .rev()
-            .take(OTHER_GROUPS_MAX / 2);
-        let later = self
-            .groups
-            .range(task.pg..)
-            .skip(1)
-            .take(OTHER_GROUPS_MAX / 2);
-        let groups = earlier.chain(later).map(|(pg, (_, need))| (*pg, *need));
-        let work = Work::Fold(Fold {
-            state: RequiredState {
-                epoch: servers.epoch,
-                groups: groups.collect(),
-            },
-            at: servers.at,
-            table: self.table,
-            job: self.job.clone(),
-            extents: task.extents.clone(),
-        });
-        let attempt = (task_id, task.extents.len(), node, Instant::now());
-        (self.exchange).send_query(&self.routes[&node], work.encode()?, attempt);
+    /// The epoch and the SCLs that a node must have: for the groups of `pages`, and for those nearby.
+    fn required_state(&mut self, plan: &ScanPlan, pages: &Pages) -> RequiredState {
+        let mut groups = self.groups_of(pages);
+        let first = groups.first().copied().unwrap_or_default();
+        let near = |at: usize| at.saturating_sub(NEAR_GROUPS)..=at + NEAR_GROUPS;
+        // If the table's groups are unknown, any group may be one of them.
+        match plan.groups.binary_search(&first) {
+            Ok(at) => groups.extend(near(at).filter_map(|at| plan.groups.get(at))),
+            Err(_) => groups.extend(near(first.0 as usize).map(|pg| PgId(pg as u32))),
+        }
+        let need = |pg| {
+            let (copies, need) = self.locate(pg);
+            (!copies.is_empty()).then_some((pg, need))
+        };
+        let groups = groups.into_iter().filter_map(need).collect();
+        let epoch = self.servers.epoch;
+        RequiredState { epoch, groups }
+    }
+}
+
+impl ScanLink for ServerLink<'_> {
+    fn tasks(&mut self, pages: &Pages) -> Vec<Task> {
+        let Pages::Extents { extents, .. } = pages else {
+            let copies = (self.groups_of(pages).into_iter()).map(|pg| self.locate(pg).0);
+            let copies = copies.fold(NodeSet::ALL, NodeSet::intersection);
+            return vec![Task {
+                weight: pages.count() as u64,
+                limit_us: TASK_LIMIT_US,
+                ..Task::new(0..pages.count(), copies)
+            }];
+        };
+        let geometry = self.servers.geometry;
+        let task = |units: Range<usize>| {
+            let first = extents[units.start];
+            let pg = group_of(geometry, first.first);
+            Task {
+                // Add the group's number, because with small segments many groups have the same position.
+                turn: (first.extent / TASK_EXTENTS) as usize + pg.0 as usize,
+                limit_us: TASK_LIMIT_US,
+                ..Task::new(units, self.locate(pg).0)
+            }
+        };
+        ranges_of(geometry, extents).into_iter().map(task).collect()
+    }
+
+    fn reachable(&self) -> NodeSet {
+        let up = self.routes.values().filter(|it| it.is_up(Lane::Bulk));
+        up.map(Route::id).collect()
+    }
+
+    fn slow(&self) -> NodeSet {
+        self.servers.slow
+    }
+
+    fn send(&mut self, attempt: Attempt, plan: &ScanPlan, pages: Pages) -> Result<()> {
+        let state = self.required_state(plan, &pages);
+        let changed = |used: &UsedPages| {
+            let newest = |page| self.servers.changes.newest(page);
+            used.among(u64::MAX).map(newest).max().unwrap_or_default()
+        };
+        let changed = match &pages {
+            Pages::Extents { extents, .. } => extents.iter().map(changed).collect(),
+            Pages::Leaves(_) => Vec::new(),
+        };
+        let plan = Some(Box::new(plan.clone()));
+        let work = Work::Scan {
+            state,
+            changed,
+            request: Bytes::of(&ScanRequest { plan, pages })?,
+        };
+        let route = &self.routes[&attempt.node];
+        (self.exchange).send_query(route, work.encode()?, (attempt, Instant::now()));
         Ok(())
     }
 
-    /// Handles a node's response. Returns its partial result, or `None` if the request failed or another node has
-    /// already answered for these extents.
-    fn take(&mut self, (task_id, extents, node, sent): Attempt, called: &Called) -> Option<Folded> {
-        let result = result_of::<Folded>(called).and_then(Result::ok);
-        if result.is_some() {
-            self.slow.remove(node);
-            self.slowest = self.slowest.max(Some(sent.elapsed()));
+    fn receive(&mut self, _: Waiter<'_>) -> Result<Option<(Attempt, ScanAnswer)>> {
+        let Some(((attempt, sent), called)) = self.exchange.next(POLL_INTERVAL) else {
+            return Ok(None);
+        };
+        let mut answer: ScanAnswer = match called {
+            Called::Done(bytes) => wire::decode(&bytes).unwrap_or(Err(ScanFault::Unavailable)),
+            Called::Refused => Err(ScanFault::Unavailable),
+        };
+        if let Ok(reply) = &mut answer {
+            let address = &self.routes[&attempt.node].endpoint.address;
+            reply.report.nodes = reply.report.as_work_of(address, sent.elapsed());
         }
-        let task = self
-            .tasks
-            .get_mut(&task_id)
-            .filter(|it| it.extents.len() == extents)?;
-        task.awaited.remove(node);
-        let folded = result.filter(|it| (1..=extents).contains(&it.extents))?;
-        task.extents.drain(..folded.extents);
-        // If the answer covers only some of the task's extents, ask the same node first for the rest.
-        let others = self.groups[&task.pg].0.without(node);
-        (task.unasked, task.awaited) = ([node].into_iter().chain(others).collect(), NodeSet::EMPTY);
-        if task.extents.is_empty() {
-            self.tasks.remove(&task_id);
-        }
-        Some(folded)
+        Ok(Some((attempt, answer)))
     }
 }
 
 impl Query {
-    /// Runs [`Servers::scan`] from the writer. Returns `None` if the servers cannot run the job, or the cluster is
-    /// embedded.
-    pub(super) fn scan_on_servers(
-        &self,
-        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
-        (job, gather): (&Arc<Job>, Gather),
-        at: Lsn,
-        (interrupt, on_progress): Caller<'_>,
-    ) -> Outcome {
-        if self.storage.link.servers().is_none() {
-            return Ok(None);
-        }
-        self.volume.wait(at, interrupt)?;
-        let history = self.volume.history();
-        let parts = self.used_pages(source, at, interrupt)?;
-        let groups = groups_of(self.volume.geometry(), &parts);
-        let (table, query) = (
-            (source.0.id, &parts[..], &groups[..]),
-            (job, gather, &[][..]),
-        );
-        self.on_servers((at, &history), |it| {
-            it.scan(table, query, (interrupt, on_progress))
-        })
-    }
-
     /// Calls `request` with the storage servers, to read at the durable LSN `at` of the timeline `history`. Returns
     /// `None` in an embedded cluster.
     pub fn on_servers<T, E: From<Error>>(
@@ -445,7 +218,6 @@ impl Query {
             client: &remote.client,
             geometry: volume.geometry(),
             epoch: volume.epoch(),
-            at,
             changes: &volume.changes,
             locate: &|pg| {
                 let (tails, writer) = (volume.tails(), volume.lock_writer());
@@ -455,7 +227,6 @@ impl Query {
                 )
             },
             slow: all.difference(remote.responsive()),
-            spill: &|job| Spill::new(self.storage.temp_location(), job),
             repack: &|loose| self.offer_for_repack(loose, at),
         })?;
         // Discard the result if the timeline has branched below the read point, because the nodes read on the timeline

@@ -17,13 +17,14 @@ use aurora_os::util::clock::micros;
 use aurora_os::util::cores::cores;
 use aurora_os::util::interrupt::{Interrupt, check_interrupt};
 use aurora_os::util::pipeline::Parts;
-use aurora_page::{Lsn, ObjectId};
+use aurora_page::PageId;
 use aurora_scan::Job;
 
 use crate::query::Query;
 use crate::query::leaf_batches::{BatchMaker, Leaves, OrderedError, Part, PartOutput};
+use crate::query::link::{Reach, ScanLink};
 use crate::query::ordered_pages::LeafPages;
-use crate::query::rows_on_servers::{ReachesServers, ServerRows};
+use crate::query::remote_rows::RemoteRows;
 use crate::query::stats::{PqRequest, ScanReport};
 
 /// The first parts (units of work) have `LEAVES_FIRST` leaves. Later parts are sized from the output so far, up to
@@ -38,33 +39,29 @@ const THREADS_FOR_SERVERS: usize = 7;
 /// need pages fetched.
 pub type Walk<'w> = &'w mut dyn FnMut(&mut LeafWalk) -> Result<Option<Vec<LeafInRange>>>;
 
+/// The batches of a part from another process, or `None` if the instance must build them itself.
+pub type Asked = Result<Option<PartOutput>, OrderedError>;
+/// Asks for the batches of a part over a link.
+pub type OverLink<'a> = &'a dyn Fn(&mut dyn ScanLink) -> Asked;
+
 /// The instance at which an ordered scan runs.
-pub trait ScanHead: Leaves + ReachesServers {
-    /// Adds the pages that this instance has read from storage to a report.
-    fn report(&self, _: &mut ScanReport) {}
+pub trait ScanHead: Leaves {
+    /// Where the storage nodes are, unless they are in this process.
+    fn reach(&self) -> Option<Reach>;
 
-    /// Whether the owner, in another process on this machine, builds the batches for this instance.
-    fn delegates(&self) -> bool {
-        false
-    }
+    /// Calls `ask` with a link to them, if they can serve pages up to page id `last` at the scan's read point.
+    fn with_link(&self, last: PageId, is_cancelled: Interrupt<'_>, ask: OverLink<'_>) -> Asked;
 
-    /// Asks the owner's process to build the batches of a part. Returns `None` if the caller must build them itself.
-    fn delegate(
-        &self,
-        _: &BatchMaker,
-        _: &Part,
-        _: Interrupt<'_>,
-    ) -> Result<Option<PartOutput>, OrderedError> {
-        Ok(None)
-    }
+    /// Ends a scan that has returned all the rows that were wanted.
+    fn end(&self, _: &ScanReport) {}
 }
 
 /// The state shared by a stream's threads.
 struct Work {
     head: Box<dyn ScanHead>,
     maker: BatchMaker,
-    /// Set if storage servers can run the scan's plan.
-    servers: Option<ServerRows>,
+    /// Set if another process can run the scan's plan.
+    remote: Option<RemoteRows>,
 }
 
 /// A stream of record batches in key order. Dropping it cancels the helper threads and waits for them. They check for
@@ -95,20 +92,22 @@ impl OrderedScan {
         request: Option<PqRequest>,
     ) -> OrderedScan {
         let (table, (low, high)) = (walk.table(), walk.range());
-        let pushed = job.as_deref().filter(|_| head.has_servers());
-        let servers = pushed.and_then(ServerRows::new);
-        // If another process builds the batches, the consumer's thread only waits, so add a thread in its place.
-        let threads = cores() + usize::from(head.delegates());
-        let threads = threads.max(servers.as_ref().map_or(1, |_| THREADS_FOR_SERVERS));
+        let remote = (head.reach()).and_then(|reach| RemoteRows::new(reach, &walk, job.as_deref()));
+        let threads = match remote.as_ref().map(|it| it.reach) {
+            None => cores(),
+            // The consumer's thread only waits, so add a thread in its place.
+            Some(Reach::Owner) => cores() + 1,
+            Some(Reach::Servers) => cores().max(THREADS_FOR_SERVERS),
+        };
         let bounds = (low.cloned(), high.cloned());
         let work = Arc::new(Work {
             maker: BatchMaker::new((table.id, &table.schema), job, bounds, walk.at()),
             head,
-            servers,
+            remote,
         });
         let shared = work.clone();
         let parts = Parts::new(move |part, is_cancelled| shared.make(part, is_cancelled));
-        if work.servers.is_some() || work.head.delegates() {
+        if work.remote.is_some() {
             parts.only_wait();
         }
         OrderedScan {
@@ -166,9 +165,14 @@ impl OrderedScan {
             ..self.report
         };
         self.work.head.report(&mut report);
-        (report.nodes).extend(self.work.servers.iter().flat_map(ServerRows::by_node));
+        if let Some(remote) = &self.work.remote {
+            let reads = std::mem::take(&mut *remote.reads.lock());
+            report.nodes.extend(reads.nodes);
+            report.fallback_pages += reads.fallback_pages;
+        }
         let read = report.fallback_pages + report.nodes.iter().map(|it| it.pages).sum::<u64>();
         report.pages_cached = report.counters.pages.saturating_sub(read);
+        self.work.head.end(&report);
         if let Some(request) = self.request {
             request.executed(&report);
         }
@@ -221,16 +225,15 @@ impl Work {
     /// Builds the batches of a part: on a storage server or in the owner's process if possible, and otherwise locally.
     /// Stops early if the scan is cancelled.
     fn make(&self, part: Part, is_cancelled: Interrupt<'_>) -> Result<PartOutput, OrderedError> {
-        let head = &*self.head;
-        if let Some(servers) = &self.servers
-            && let Some(made) = servers.make(head, &self.maker, &part, is_cancelled)?
+        if let Some(remote) = self.remote.as_ref().filter(|it| it.wants(&part))
+            && let Some(last) = part.leaves.iter().map(|leaf| leaf.page).max()
+            && let Some(made) = self.head.with_link(last, is_cancelled, &|link| {
+                remote.make(link, (&self.maker, &part), is_cancelled)
+            })?
         {
             return Ok(made);
         }
-        match head.delegate(&self.maker, &part, is_cancelled)? {
-            Some(made) => Ok(made),
-            None => self.maker.make(head, part, is_cancelled),
-        }
+        self.maker.make(&*self.head, part, is_cancelled)
     }
 }
 
@@ -242,26 +245,19 @@ impl Query {
         job: Option<Arc<Job>>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<OrderedScan> {
-        let (pages, request) = self.open_leaves((walk.table().id, walk.at()), true, interrupt)?;
-        Ok(OrderedScan::new(Box::new(pages), (walk, job), request))
+        let request = self.begin_ordered();
+        let pages = LeafPages::open(self, (walk.table().id, walk.at()), interrupt)?;
+        Ok(OrderedScan::new(
+            Box::new(pages),
+            (walk, job),
+            Some(request),
+        ))
     }
 
-    /// Opens a table's leaves for an ordered scan. A scan from another process calls this once per connection. Only the
-    /// call with `is_first` counts in the query statistics and gets a new scan id, the sequence number by which the
-    /// scan cache tracks recent use.
-    pub fn open_leaves(
-        self: &Arc<Self>,
-        (table, at): (ObjectId, Lsn),
-        is_first: bool,
-        interrupt: Interrupt<'_>,
-    ) -> Result<(LeafPages, Option<PqRequest>)> {
-        let request = is_first.then(|| PqRequest::begin(self));
-        self.volume.wait(at, interrupt)?;
-        let scan_id = match is_first {
-            true => self.instances.begin_scan(),
-            false => self.instances.scans.newest(),
-        };
-        let pages = LeafPages::new(self.clone(), table, (at, self.volume.history()), scan_id);
-        Ok((pages, request))
+    /// Counts an ordered scan in the query statistics, and gives it a new scan id, the sequence number by which the scan
+    /// cache tracks recent use.
+    pub fn begin_ordered(self: &Arc<Self>) -> PqRequest {
+        self.instances.begin_scan();
+        PqRequest::begin(self)
     }
 }

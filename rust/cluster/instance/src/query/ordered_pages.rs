@@ -12,7 +12,7 @@ use aurora_os::error::Result;
 use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{Lsn, ObjectId, OverflowRef, Page, PageId};
 use aurora_proto::Volume;
-use aurora_redo::{History, PgId};
+use aurora_redo::PgId;
 use aurora_scan::{Job, PageReader, prefetch_value};
 use aurora_store::{ColumnChoice, ScanPage, Scanned};
 use aurora_volume::link::pace::RoundRobin;
@@ -21,16 +21,23 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use crate::query::Query;
+use crate::query::fold::{Caller, Folds};
 use crate::query::head::used_of;
 use crate::query::leaf_batches::{Leaves, LoadedLeaf, RunLeaves};
-use crate::query::on_servers::Servers;
-use crate::query::ordered::ScanHead;
-use crate::query::rows_on_servers::{Answer, ReachesServers};
+use crate::query::link::Reach;
+use crate::query::message::ScanFault;
+use crate::query::ordered::{Asked, OverLink, ScanHead};
+use crate::query::run::Site;
+use crate::query::scan::WhenFull;
 use crate::query::stats::{NodeReport, ScanReport};
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
 
 /// Reading a few columns of an extent pays if a unit of work needs so many of its leaves.
 const RUN_LEAVES_MIN: usize = 8;
+/// A reply to another process ends once it reaches this size, which is well below the message size limit.
+const REPLY_BYTES_MAX: usize = 128 << 20;
+/// The limit for a query with `HAVING`. It is higher because the filter applies only if one reply covers all extents.
+const FILTERED_BYTES_MAX: usize = 256 << 20;
 
 /// The source of leaves for one ordered scan.
 pub struct LeafPages {
@@ -63,24 +70,20 @@ impl LastExtent {
 }
 
 impl LeafPages {
-    pub(crate) fn new(
-        query: Arc<Query>,
-        table: ObjectId,
-        (at, history): (Lsn, Arc<History>),
-        number: u64,
-    ) -> LeafPages {
-        LeafPages {
-            reads: ScanReads::new(query.storage.link.clone(), history, at),
-            query,
+    /// Opens a table's leaves, once the read point `at` is durable.
+    pub fn open(
+        query: &Arc<Query>,
+        (table, at): (ObjectId, Lsn),
+        interrupt: Interrupt<'_>,
+    ) -> Result<LeafPages> {
+        query.volume.wait(at, interrupt)?;
+        Ok(LeafPages {
+            reads: ScanReads::new(query.storage.link.clone(), query.volume.history(), at),
+            query: query.clone(),
             table,
-            number,
+            number: query.instances.scans.newest(),
             maps: Mutex::default(),
-        }
-    }
-
-    /// Whether the cluster has been closed.
-    pub fn is_closed(&self) -> bool {
-        self.query.storage.is_closed()
+        })
     }
 
     /// Returns an uncompressed page from the buffer pool, or reads it from storage.
@@ -267,22 +270,45 @@ impl Leaves for LeafPages {
     fn read_overflow(&self, reference: OverflowRef, _: Interrupt<'_>) -> Result<Vec<u8>> {
         self.query.instances.read_long(reference, self.reads.at)
     }
-}
 
-impl ReachesServers for LeafPages {
-    fn has_servers(&self) -> bool {
-        self.query.storage.link.servers().is_some()
-    }
-
-    fn ask(&self, _: PageId, _: Interrupt<'_>, request: &dyn Fn(&Servers<'_>) -> Answer) -> Answer {
-        self.query.storage.check_open()?;
-        (self.query).on_servers((self.reads.at, &self.reads.history), request)
+    fn report(&self, report: &mut ScanReport) {
+        report.nodes = NodeReport::of_all(self.reads.names().zip(self.reads.take_totals()));
+        report.fallback_pages = self.reads.take_fallback_pages();
     }
 }
 
 impl ScanHead for LeafPages {
-    fn report(&self, report: &mut ScanReport) {
-        report.nodes = NodeReport::of_all(self.reads.names().zip(self.reads.totals()));
-        report.fallback_pages = self.reads.fallback_pages();
+    fn reach(&self) -> Option<Reach> {
+        self.query.reach()
+    }
+
+    fn with_link(&self, _: PageId, _: Interrupt<'_>, ask: OverLink<'_>) -> Asked {
+        self.query.storage.check_open()?;
+        let point = (self.reads.at, &*self.reads.history);
+        self.query.on_servers(point, |it| ask(&mut it.link()))
+    }
+}
+
+impl Site for LeafPages {
+    fn fold(
+        &self,
+        job: &Arc<Job>,
+        extents: &[UsedPages],
+        is_filtered: bool,
+        caller: Caller<'_>,
+    ) -> Result<Folds, ScanFault> {
+        let when_full = WhenFull::Stop(match is_filtered {
+            true => FILTERED_BYTES_MAX,
+            false => REPLY_BYTES_MAX,
+        });
+        let parts = (self.table, extents.to_vec());
+        let point = (self.reads.at, self.reads.history.clone());
+        Ok((self.query)
+            .fold_parts(parts, (job, when_full), point, caller)?
+            .0)
+    }
+
+    fn leaves(&self) -> Option<(&dyn Leaves, usize)> {
+        Some((self, REPLY_BYTES_MAX))
     }
 }

@@ -4,8 +4,7 @@
 //!   the table's extents at the LSN --> parts of one extent each --> threads take parts, and pick nodes round-robin
 //!       each part: read all pages (from another copy on failure) --> fold into the thread's partial result --> merge
 //! ```
-//! To *fold* is to run the plan over rows and accumulate the result. A part is folded only after all of its pages are
-//! read, so no row counts twice if a node fails midway. Threads check for cancellation between parts.
+//! To *fold* is to run the plan over rows and accumulate the result. Threads check for cancellation between parts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -17,7 +16,8 @@ use aurora_os::error::{Error, Result};
 use aurora_os::util::clock::micros;
 use aurora_os::util::cores::cores;
 use aurora_os::util::helpers::with_helpers;
-use aurora_page::{Lsn, ObjectId, OverflowRef};
+use aurora_os::util::interrupt::check_interrupt;
+use aurora_page::{Lsn, ObjectId, PageId};
 use aurora_proto::Volume;
 use aurora_redo::History;
 use aurora_scan::{Job, Partial, ScanError};
@@ -27,13 +27,14 @@ use aurora_volume::volume::group_of;
 use parking_lot::Mutex;
 
 use crate::query::Query;
-use crate::query::fold::{ExtentEvaluator, QueryError};
+use crate::query::fold::{Caller, ExtentEvaluator, Folds, QueryError};
+use crate::query::gather::{Gather, Gathering, Outcome};
 use crate::query::head::Head;
-use crate::query::long_reads::LongReads;
-use crate::query::on_servers::{Caller, Gather};
+use crate::query::link::Reach;
+use crate::query::message::ScanPlan;
 use crate::query::spill::{Scanned, Spill, spill_share};
 use crate::query::stats::{NodeReport, PqRequest, ScanReport};
-use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
+use crate::scan_cache::extent::{ScanPoint, UsedPages};
 
 /// The maximum number of threads for one scan.
 const THREADS_MAX: usize = 16;
@@ -49,20 +50,11 @@ const TURNS_MIN: usize = 48;
 
 /// What a scan does when a thread's partial result exceeds its memory budget.
 #[derive(Clone, Copy)]
-pub enum WhenFull {
+pub(super) enum WhenFull {
     /// Spill the result and continue.
     Spill,
     /// Start no further part. The value also limits the total bytes of all threads' results.
     Stop(usize),
-}
-
-/// The threads' results for the first `report.parts` parts.
-pub struct Folds {
-    /// The partial results that are in memory.
-    pub partials: Vec<Partial>,
-    spill: Option<Spill>,
-    /// The scan's statistics.
-    pub report: ScanReport,
 }
 
 /// One extent to be scanned.
@@ -75,14 +67,12 @@ struct Part {
 /// One thread's partial result and statistics.
 struct Worker {
     partial: Partial,
-    cached: u64,
-    bytes: u64,
+    folds: Folds,
     /// The bytes of partial results that were spilled.
     spilled_bytes: u64,
     /// For each node, the pages scanned and the time taken in microseconds.
     nodes: Vec<(u64, u64)>,
     has_column_runs: bool,
-    loose: Vec<UsedPages>,
 }
 
 struct Scan<'s> {
@@ -146,11 +136,9 @@ impl Scan<'_> {
             // Clone the plan per thread. Each fold updates its reference count, which would otherwise bounce between
             // cores.
             partial: Partial::new(Arc::new(Job::clone(self.job))),
-            cached: 0,
-            bytes: 0,
+            folds: Folds::default(),
             spilled_bytes: 0,
             has_column_runs: false,
-            loose: Vec::new(),
             // A distributed cluster has no nodes in this process, so all of its work is counted at index 0.
             nodes: vec![(0, 0); self.reads.names().len().max(1)],
         };
@@ -194,26 +182,36 @@ impl Scan<'_> {
             position: index / (self.parts.len() / TURNS_MIN).clamp(1, STRIDE_MAX),
         };
         let node = self.reads.choose_node(turn);
-        let extent = self.read(part, turn, worker, interrupt)?;
-        worker.has_column_runs |= !extent.column_runs.is_empty();
-        let loose = extent.loose_leaves(self.table);
-        worker.loose.extend((loose.bits != 0).then_some(loose));
-        let interrupt = &|| self.stop.load(Ordering::Acquire) || interrupt();
-        let long_reads = LongReads::new(interrupt);
-        let mut long = |reference: OverflowRef| {
-            long_reads.read(reference, || {
-                self.query.instances.read_long(reference, self.reads.at)
-            })
+        let point = ScanPoint {
+            volume: &*self.query.volume,
+            history: &self.reads.history,
+            at: self.reads.at,
+            scan: self.scan_id,
+            job: Some(self.job),
         };
+        let interrupt = &|| self.stop.load(Ordering::Acquire) || interrupt();
         let evaluator = ExtentEvaluator {
             cache: &self.query.instances.scans,
             job: self.job,
             table: self.table,
             interrupt,
         };
-        let folded = evaluator.fold((part.used.extent, &extent), &mut worker.partial, &mut long);
-        long_reads.finish()??;
-        worker.bytes += folded?;
+        let read = |missing: &[PageId], choice| {
+            let pages =
+                (self.reads).pages(missing, choice, turn, &|| check_interrupt(interrupt))?;
+            for page in &pages {
+                if let Some(node) = page.from {
+                    worker.nodes[node].0 += page.found.pages().len() as u64;
+                }
+            }
+            Ok(pages.into_iter().map(|page| page.found).collect())
+        };
+        let read_long = |reference| self.query.instances.read_long(reference, self.reads.at);
+        let cached_before = worker.folds.report.pages_cached;
+        let into = (&mut worker.partial, &mut worker.folds);
+        let extent = evaluator.fold((part.used, &point), read, read_long, into)?;
+        worker.has_column_runs |= !extent.column_runs.is_empty();
+        worker.nodes[node].0 += worker.folds.report.pages_cached - cached_before;
         if worker.partial.is_over(self.share) {
             self.spill_or_stop(worker)?;
         }
@@ -231,52 +229,6 @@ impl Scan<'_> {
         let create = || Spill::new(self.query.storage.temp_location(), self.job);
         self.spill.get_or_init(create).take(&mut worker.partial)
     }
-
-    /// Reads all pages of a part, before any of it is folded.
-    fn read(
-        &self,
-        part: &Part,
-        turn: RoundRobin<'_>,
-        worker: &mut Worker,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Arc<CachedExtent>> {
-        let cache = &self.query.instances.scans;
-        let point = ScanPoint {
-            volume: &*self.query.volume,
-            history: &self.reads.history,
-            at: self.reads.at,
-            scan: self.scan_id,
-            job: Some(self.job),
-        };
-        let (node, used) = (
-            self.reads.choose_node(turn),
-            u64::from(part.used.bits.count_ones()),
-        );
-        let kept = cache.get(part.used.extent, self.scan_id);
-        if let Some(kept) = kept.as_ref().filter(|kept| kept.serves(part.used, &point)) {
-            worker.cached += used;
-            worker.nodes[node].0 += used;
-            return Ok(kept.clone());
-        }
-        let check_cancelled = || match interrupt() || self.stop.load(Ordering::Acquire) {
-            true => Err(Error::Interrupted),
-            false => Ok(()),
-        };
-        let mut read = 0;
-        let extent = cache.renew(part.used, kept.as_ref(), &point, |missing, choice| {
-            read = missing.len() as u64;
-            let pages = self.reads.pages(missing, choice, turn, &check_cancelled)?;
-            for page in &pages {
-                if let Some(node) = page.from {
-                    worker.nodes[node].0 += page.found.pages().len() as u64;
-                }
-            }
-            Ok(pages.into_iter().map(|page| page.found).collect())
-        })?;
-        worker.cached += used - read;
-        worker.nodes[node].0 += used - read;
-        Ok(extent)
-    }
 }
 
 impl Query {
@@ -291,10 +243,7 @@ impl Query {
         // Count the request up front only for `Gather::All`. The other modes may fall back on an ordered scan, which
         // would count it a second time.
         let request = (gather == Gather::All).then(|| PqRequest::begin(self));
-        let result = match self.scan_on_servers(source, (job, gather), at, caller) {
-            Ok(None) if gather == Gather::All => self.scan_parts(source, job, at, caller).map(Some),
-            result => result,
-        };
+        let result = self.scan_uncounted(source, (job, gather), at, caller);
         if let Ok(Some((_, report))) = &result {
             request
                 .unwrap_or_else(|| PqRequest::begin(self))
@@ -303,21 +252,40 @@ impl Query {
         QueryError::split(result)
     }
 
-    fn scan_parts(
+    fn scan_uncounted(
         &self,
         source: (&Arc<Table>, Option<&BTreeSet<u64>>),
-        job: &Arc<Job>,
+        (job, gather): (&Arc<Job>, Gather),
         at: Lsn,
         caller: Caller<'_>,
-    ) -> Result<(Scanned, ScanReport), QueryError> {
+    ) -> Outcome {
+        if gather != Gather::All && self.reach().is_none() {
+            return Ok(None);
+        }
         self.volume.wait(at, caller.0)?;
         let (began, history) = (Instant::now(), self.volume.history());
-        let parts = (source.0.id, self.used_pages(source, at, caller.0)?);
-        let Folds {
-            partials,
-            spill,
-            mut report,
-        } = self.fold_parts(parts, (job, WhenFull::Spill), (at, history), caller)?;
+        let (table, extents) = (source.0.id, self.used_pages(source, at, caller.0)?);
+        let plan_for = |reach| {
+            ScanPlan::of_extents((table, at), (self.volume.geometry(), &extents), job, reach)
+        };
+        if let Some(plan) = self.reach().and_then(plan_for) {
+            let (work, location) = ((&plan, extents.clone()), self.storage.temp_location());
+            let mut gathering = Gathering::new(work, (job, gather), location);
+            self.on_servers((at, &history), |it| it.gather(&mut gathering, caller))?;
+            if let Some(done) = gathering.finish()? {
+                return Ok(Some(done));
+            }
+        }
+        if gather != Gather::All {
+            return Ok(None);
+        }
+        let (folds, spill) = self.fold_parts(
+            (table, extents),
+            (job, WhenFull::Spill),
+            (at, history),
+            caller,
+        )?;
+        let (partials, mut report) = (folds.partials, folds.report);
         let scanned = match spill {
             Some(spill) => {
                 // A thread may have ended before another one spilled.
@@ -335,17 +303,22 @@ impl Query {
             }
         };
         report.took_us = micros(began.elapsed());
-        Ok((scanned, report))
+        Ok(Some((scanned, report)))
+    }
+
+    /// Where the storage nodes are, unless they are in this process.
+    pub(super) fn reach(&self) -> Option<Reach> {
+        self.storage.link.servers().map(|_| Reach::Servers)
     }
 
     /// Runs a job in this process over some pages of a table, as of the durable LSN `at` of the timeline `history`.
-    pub fn fold_parts(
+    pub(super) fn fold_parts(
         &self,
         (table, parts): (ObjectId, Vec<UsedPages>),
         (job, when_full): (&Arc<Job>, WhenFull),
         (at, history): (Lsn, Arc<History>),
         (interrupt, on_progress): Caller<'_>,
-    ) -> Result<Folds, QueryError> {
+    ) -> Result<(Folds, Option<Spill>), QueryError> {
         self.instances.scans.redo.collect(&self.volume);
         let mut scan = Scan {
             query: self,
@@ -393,9 +366,8 @@ impl Query {
         self.prepare_next_scan(&workers, at);
         let mut report = ScanReport {
             at,
-            parts: scan.next.into_inner().min(scan.parts.len()) as u64,
             threads: workers.len() as u64,
-            fallback_pages: scan.reads.fallback_pages(),
+            fallback_pages: scan.reads.take_fallback_pages(),
             ..ScanReport::default()
         };
         let (spill, mut partials) = (scan.spill.into_inner(), Vec::new());
@@ -405,19 +377,19 @@ impl Query {
             report.counters.add(&worker.partial.counters);
             report.bytes_returned += worker.spilled_bytes + worker.partial.bytes() as u64;
             partials.push(worker.partial);
-            report.pages_cached += worker.cached;
-            report.bytes_scanned += worker.bytes;
+            report.add(worker.folds.report);
             for ((pages, took), (more, us)) in nodes.iter_mut().zip(worker.nodes) {
                 *pages += more;
                 *took += us;
             }
         }
         report.nodes = NodeReport::of_all(scan.reads.names().zip(nodes));
-        Ok(Folds {
+        let folds = Folds {
             partials,
-            spill,
+            loose: Vec::new(),
             report,
-        })
+        };
+        Ok((folds, spill))
     }
 
     /// Starts the background work that makes the next query of the table cheaper.
@@ -426,7 +398,7 @@ impl Query {
             let open_link = || self.instances.writer().open_link();
             self.instances.scans.redo.follow(&self.volume, open_link);
         }
-        let loose = workers.iter().flat_map(|worker| &worker.loose);
+        let loose = workers.iter().flat_map(|worker| &worker.folds.loose);
         self.offer_for_repack(loose.copied().collect(), at);
     }
 

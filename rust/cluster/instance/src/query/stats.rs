@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
+use aurora_os::util::clock::micros;
 use aurora_page::Lsn;
 use aurora_scan::Counters;
 use serde::{Deserialize, Serialize};
@@ -73,14 +75,25 @@ impl ScanReport {
         self.bytes_returned += other.bytes_returned;
         self.threads = self.threads.max(other.threads);
         self.counters.add(&other.counters);
-        for more in other.nodes {
-            match self.nodes.iter_mut().find(|it| it.node == more.node) {
-                Some(node) => {
-                    node.pages += more.pages;
-                    node.took_us += more.took_us;
-                }
-                None => self.nodes.push(more),
+        add_by_name(&mut self.nodes, other.nodes);
+        add_by_name(&mut self.replicas, other.replicas);
+    }
+
+    /// Attributes all of the scanned pages to one node or replica.
+    pub fn as_work_of(&self, name: &str, took: Duration) -> Vec<NodeReport> {
+        NodeReport::of_all([(name, (self.counters.pages, micros(took)))].into_iter())
+    }
+}
+
+/// Adds to a list that is sorted by name.
+fn add_by_name(all: &mut Vec<NodeReport>, more: Vec<NodeReport>) {
+    for more in more {
+        match all.binary_search_by(|it| it.node.cmp(&more.node)) {
+            Ok(at) => {
+                all[at].pages += more.pages;
+                all[at].took_us += more.took_us;
             }
+            Err(at) => all.insert(at, more),
         }
     }
 }

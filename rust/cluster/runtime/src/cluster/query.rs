@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use aurora_engine::{LeafWalk, OverflowReader, Table};
 use aurora_instance::instance::Instance;
-use aurora_instance::query::on_servers::Gather;
+use aurora_instance::query::gather::Gather;
 use aurora_instance::query::ordered::{OrderedScan, Walk};
 use aurora_instance::query::pushdown::{Estimate, ResultKind};
 use aurora_instance::query::spill::Scanned;

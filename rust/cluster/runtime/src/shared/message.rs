@@ -7,6 +7,8 @@ use aurora_backup::BackupAccess;
 use aurora_engine::AutoValueRequest;
 use aurora_engine::member;
 pub(super) use aurora_engine::member::sendable;
+use aurora_instance::query::message::{ScanAnswer, ScanRequest};
+use aurora_instance::query::stats::ScanReport;
 use aurora_os::error::{Error, Result};
 use aurora_page::{Lsn, ObjectId, PageId, VolumeId};
 use aurora_volume::options::SharedOptions;
@@ -17,7 +19,6 @@ use aurora_instance::scan_cache::extent::UsedPages;
 pub(super) use aurora_volume::remote::work::Bytes;
 
 use crate::shared::ranking::Cause;
-use crate::shared::scan_message::ScanCall;
 use crate::shared::settings::Settings;
 
 pub(super) type Hello = member::Hello<MemberDetails>;
@@ -116,8 +117,13 @@ pub(super) enum Call {
     /// bytes to the [`crate::Service`] callback that it was opened with. The member may then send further input, such
     /// as rows to load.
     Service(Bytes),
-    /// A part of a query, for the storage nodes in the owner's process.
-    Scan(ScanCall),
+    /// A share of a query, for the storage nodes in the owner's process. The replies are [`ScanEvent`]s. After a request
+    /// for leaves, the scan stays open on this connection.
+    Scan(ScanRequest),
+    /// Counts an ordered scan as running until it ends on this connection, and as failed if the connection closes.
+    BeginScan,
+    /// Ends the ordered scan on this connection, and passes the whole scan's report.
+    EndScan(Box<ScanReport>),
     /// Returns a table's next auto-increment value, without consuming it.
     PeekAutoValue(ObjectId),
 }
@@ -129,6 +135,13 @@ pub(super) enum Reply {
     Progress(u64, u64),
     /// The encoded result.
     Done(Result<Bytes>),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum ScanEvent {
+    /// The number of extents started so far.
+    Progress(u64),
+    Done(Box<ScanAnswer>),
 }
 
 #[cfg(test)]

@@ -21,7 +21,6 @@
 //! | `settings` | cluster-wide options, which a member must not contradict and the next owner inherits |
 //! | `ranking` | the failover order, and when an owner gives way to a better one |
 //! | `message` | what the processes tell each other beyond the protocol, and their calls |
-//! | `scan_message` | the calls for queries |
 //! | `owner` | runs the links of members, serves their calls, and hands over |
 //! | `member` | follows the owner, forwards commits, and takes over |
 //!
@@ -38,6 +37,5 @@ mod message;
 pub(crate) mod owner;
 mod presence;
 mod ranking;
-mod scan_message;
 mod settings;
 mod socket;

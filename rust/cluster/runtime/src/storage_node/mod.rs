@@ -2,9 +2,8 @@
 //! running a built-in substitute for etcd, and reporting the cluster's state.
 
 mod faults;
-mod fold;
 mod keys;
-mod rows;
+mod scans;
 mod worker;
 
 use std::io::ErrorKind;

@@ -17,8 +17,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::storage_node::faults::ServerFaults;
-use crate::storage_node::fold::Scanner;
-use crate::storage_node::rows::rows;
+use crate::storage_node::scans::Scanner;
 
 /// The maximum number of pinned sets of layer files. The writer pins a set to read it over several requests, which
 /// keeps the files on disk even after the node has deleted them. A set that the writer never releases is dropped when
@@ -47,11 +46,18 @@ impl Worker for NodeWorker {
     fn run(&self, node: &LocalNode<'_>, request: &[u8]) -> Option<Vec<u8>> {
         let canceled = &|| node.is_canceled();
         match wire::decode(request).ok()? {
-            Work::Fold(fold) => {
-                let view = self.view(node, &fold.state)?;
-                encode(self.scanner.fold(&view, &fold, canceled))
+            Work::Scan {
+                state,
+                changed,
+                request,
+            } => {
+                let (view, request) = (self.view(node, &state)?, wire::decode(&request.0).ok()?);
+                let answer = self.scanner.run((&view, &changed), request, canceled)?;
+                // A group's copy may have moved to another node meanwhile.
+                let complete = self.view(node, &state)?.complete;
+                let is_whole = view.complete.iter().all(|pg| complete.contains(pg));
+                is_whole.then(|| wire::encode(&answer, Vec::new()).ok())?
             }
-            Work::Rows(task) => encode(rows(&self.view(node, &task.state)?, &task, canceled)),
             Work::Records {
                 state,
                 range,
@@ -240,7 +246,7 @@ fn read_at(file: &ImmutableFile, offset: u64, length: u64) -> Result<Bytes, Stri
     Ok(Bytes(bytes))
 }
 
-pub(super) fn text<T>(result: Result<T, impl ToString>) -> Result<T, String> {
+fn text<T>(result: Result<T, impl ToString>) -> Result<T, String> {
     result.map_err(|error| error.to_string())
 }
 

@@ -23,6 +23,8 @@ pub struct RoundRobin<'h> {
 struct NodeLatency {
     pages: AtomicU64,
     took_us: AtomicU64,
+    /// The values of `pages` and `took_us` at the last report.
+    reported: [AtomicU64; 2],
     /// The node's slowness score: zero until its first slow read, then [`SLOW_US`]. Further stalls raise it to the
     /// longest time waited.
     delay_us: AtomicU64,
@@ -72,8 +74,19 @@ impl NodeLatencies {
         self.avoids(node_index, turn)
     }
 
+    /// The growth of the totals since the last call.
+    pub(super) fn take_totals(&self) -> impl Iterator<Item = (u64, u64)> {
+        let growth = |last: &AtomicU64, now: u64| now - last.swap(now, Ordering::Relaxed);
+        (self.0.iter().zip(self.totals())).map(move |(pace, (pages, us))| {
+            (
+                growth(&pace.reported[0], pages),
+                growth(&pace.reported[1], us),
+            )
+        })
+    }
+
     /// The pages that each node has read, and the microseconds that they took.
-    pub(super) fn totals(&self) -> impl Iterator<Item = (u64, u64)> {
+    fn totals(&self) -> impl Iterator<Item = (u64, u64)> {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         (self.0.iter()).map(move |pace| (load(&pace.pages), load(&pace.took_us)))
     }

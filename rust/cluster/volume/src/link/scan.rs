@@ -130,14 +130,14 @@ impl ScanReads {
         Ok(found.into_iter().map(page).collect())
     }
 
-    /// The pages that each node has read and the microseconds that they took, by index.
-    pub fn totals(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.paces.totals()
+    /// The pages that each node has read since the last call, and the microseconds that they took, by index.
+    pub fn take_totals(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.paces.take_totals()
     }
 
-    /// The number of pages that had to be read from a node other than the chosen one.
-    pub fn fallback_pages(&self) -> u64 {
-        self.fallback_pages.load(Ordering::Relaxed)
+    /// The number of pages since the last call that had to be read from a node other than the chosen one.
+    pub fn take_fallback_pages(&self) -> u64 {
+        self.fallback_pages.swap(0, Ordering::Relaxed)
     }
 
     /// Returns the node at `node_index`, if it is reachable and has all records needed to serve the page.

@@ -5,10 +5,9 @@ use std::time::{Duration, Instant};
 use aurora_node::wire::{self, Called};
 use aurora_node::{Blob, Seed};
 use aurora_os::error::{Error, Result};
-use aurora_page::{Lsn, ObjectId, PageId};
+use aurora_page::Lsn;
 use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History, PgId};
-use aurora_scan::{Counters, WireBatch, WirePartial};
 use aurora_store::{CommitPoint, Export, NodeFile};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -28,10 +27,17 @@ const WORK_LIMIT: Duration = Duration::from_secs(300);
 /// (otherwise `()`), or the node's error text.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Work {
-    /// Runs a query plan over some extents. Returns the partial result as [`Folded`].
-    Fold(Fold),
-    /// Runs a query plan over some leaves, in the given order. Returns [`RowsResult`].
-    Rows(Rows),
+    /// Runs a share of a scan. The request and the whole reply have the types of `aurora-instance`.
+    Scan {
+        /// The epoch and SCLs that the node must have: for the pages' groups, and for those that may hold overflow
+        /// values.
+        state: RequiredState,
+        /// For each extent, an LSN after which none of its pages has changed up to the read point. The node uses it to
+        /// validate its cache.
+        changed: Vec<Lsn>,
+        /// The encoded request.
+        request: Bytes,
+    },
     /// Reads the log records in an LSN range, for a backup. Returns them, and the LSN up to which they are complete.
     Records {
         /// The epoch and SCLs that the node must have.
@@ -137,81 +143,6 @@ pub struct RequiredState {
     pub epoch: u64,
     /// The minimum SCL of each group.
     pub groups: Vec<(PgId, Lsn)>,
-}
-
-/// A part of a parallel query.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Fold {
-    /// The epoch and SCLs that the node must have. The first group holds the extents. The others may hold overflow
-    /// values of their rows.
-    pub state: RequiredState,
-    /// The read point.
-    pub at: Lsn,
-    /// The table that is scanned.
-    pub table: ObjectId,
-    /// The encoded query plan.
-    pub job: Bytes,
-    /// The extents to scan.
-    pub extents: Vec<Extent>,
-}
-
-/// An extent to scan: its index, its first page, and a bitmap of the pages in use.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Extent {
-    /// The extent's index.
-    pub number: u64,
-    /// Its first page.
-    pub first: PageId,
-    /// The pages in use.
-    pub bits: u64,
-    /// No page of the extent has changed between this LSN and the read point. The node uses it to validate its cache.
-    pub changed: Lsn,
-}
-
-/// The result of a [`Fold`].
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Folded {
-    /// How many of the extents the result covers. A node stops early if the result grows large.
-    pub extents: usize,
-    /// The partial result.
-    pub partial: WirePartial,
-    /// The pages that were scanned.
-    pub pages: u64,
-    /// How many of them were in the node's cache.
-    pub pages_cached: u64,
-    /// The bytes that were scanned.
-    pub bytes_scanned: u64,
-    /// The leaves that are not stored as column runs, and could be repacked: (extent index, its first page, bitmap of
-    /// those leaves).
-    pub loose: Vec<(u64, PageId, u64)>,
-}
-
-/// A part of an ordered scan.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Rows {
-    /// The epoch and SCLs that the node must have, for the leaves' groups and for those that may hold overflow values.
-    pub state: RequiredState,
-    /// The read point.
-    pub at: Lsn,
-    /// The table that is scanned.
-    pub table: ObjectId,
-    /// The encoded query plan.
-    pub job: Bytes,
-    /// The scan's key range: an inclusive lower and an exclusive upper bound.
-    pub bounds: [Option<Vec<u8>>; 2],
-    /// Each leaf, and whether it may have rows outside the range.
-    pub leaves: Vec<(PageId, bool)>,
-}
-
-/// The result of a [`Rows`].
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct RowsResult {
-    /// The rows that passed the filter.
-    pub batches: Vec<WireBatch>,
-    /// The scan kernel's counters.
-    pub counters: Counters,
-    /// The bytes that were scanned.
-    pub bytes_scanned: u64,
 }
 
 /// Describes the files that [`Work::PinLayers`] has pinned. `layers` holds each layer's file name and length.

@@ -354,7 +354,7 @@ impl Client {
     }
 
     /// Fetches pages of one extent for a scan.
-    pub async fn scan(&self, pages: Vec<PageId>, at: Lsn) -> Result<Vec<Arc<ScanPage>>, Fail> {
+    pub async fn scan(&self, pages: Vec<PageId>, at: Lsn) -> Result<Vec<Vec<Arc<ScanPage>>>, Fail> {
         if !self.session.alive.get() {
             return Err(Fail::Gone);
         }

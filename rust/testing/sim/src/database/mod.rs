@@ -122,7 +122,7 @@ impl DatabaseLayer {
         self.tasks[1..self.clients].iter().all(Option::is_none)
     }
 
-    fn ticket(&mut self) -> u64 {
+    pub(crate) fn ticket(&mut self) -> u64 {
         self.tickets += 1;
         self.tickets
     }
@@ -280,15 +280,7 @@ impl Simulation {
                 (Wait::Read(session), None)
             }
             Request::Scan(session, pages, at) => {
-                let scanning = PendingScan {
-                    task,
-                    session: session.clone(),
-                    pages,
-                    at,
-                    found: Vec::new(),
-                    copies: Default::default(),
-                    began_us: self.queue.now_us(),
-                };
+                let scanning = PendingScan::new((task, &session), (pages, at), self.tails);
                 database.scans.insert(ticket, scanning);
                 (Wait::Read(session), None)
             }
@@ -316,7 +308,7 @@ impl Simulation {
         }
         if reads {
             self.ask_copy(ticket);
-            self.ask_to_scan(ticket);
+            self.poll_scan(ticket);
         }
         if stores {
             self.store_blob(ticket);

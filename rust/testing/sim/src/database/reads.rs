@@ -13,7 +13,6 @@ use aurora_redo::PgId;
 use crate::database::TaskId;
 use crate::database::engine_set::SimEngine;
 use crate::database::session::{Response, Session};
-use crate::env::net::InstanceId;
 use crate::simulation::Simulation;
 use crate::simulation::messages::Event;
 
@@ -51,34 +50,20 @@ impl Simulation {
         let candidates = candidates.difference(self.tails);
         drop(writer);
         let next = (read.copies).next(&mut database.router, candidates, self.queue.now_us());
-        let (from, page) = (read.session.id, read.page);
-        let request = ToNode::Read {
-            read: ticket,
-            page,
-            point,
-        };
-        if let Some(response) = self.take_step((from, ticket), next, request) {
-            self.end_read(ticket, response);
-        }
-    }
-
-    /// Carries out the action that `aurora-coordinator` has chosen for a read: ask a node, wait or give up. If it gives
-    /// up, returns the failure response for the client.
-    pub(crate) fn take_step(
-        &mut self,
-        (from, ticket): (InstanceId, u64),
-        next: Next,
-        request: ToNode,
-    ) -> Option<Response> {
         match next {
             Next::Ask(node, again_us) => {
+                let request = ToNode::Read {
+                    read: ticket,
+                    page: read.page,
+                    point,
+                };
+                let from = read.session.id;
                 self.queue.after(again_us, Event::RetryRead(ticket));
                 self.send(from, vec![(node, request)]);
             }
             Next::Wait(again_us) => self.queue.after(again_us, Event::RetryRead(ticket)),
-            Next::Failed(why) => return Some(failure_response(why == NoPage::TooOld)),
+            Next::Failed(why) => self.end_read(ticket, failure_response(why == NoPage::TooOld)),
         }
-        None
     }
 
     pub(crate) fn on_retry_read(&mut self, ticket: u64) {
@@ -87,7 +72,7 @@ impl Simulation {
             return;
         };
         let Some(read) = database.reads.get(&ticket) else {
-            return self.ask_to_scan(ticket);
+            return self.poll_scan(ticket);
         };
         if now - read.began_us > READ_US_MAX {
             let response = failure_response(read.copies.is_too_old());

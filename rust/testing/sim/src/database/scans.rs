@@ -1,115 +1,133 @@
-//! Fetches the pages of one part of a parallel query (one extent) from storage nodes.
+//! Carries the requests of a parallel query, as the production [`Dispatch`] decides.
 //!
-//! Pages are requested a few at a time. As in any read, another copy is tried if one dies, is slow or lacks a page.
-//! Replies may be duplicated or come from two copies. The client aggregates the pages once all have arrived.
+//! A unit of work is a page. A node returns the pages themselves, and the client folds each reply that counts.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_coordinator::{Read, read_point};
-use aurora_node::{Scanned, ToNode};
+use aurora_coordinator::{Attempt, Dispatch, Pace, Task, read_point};
+use aurora_node::{NoPage, Scanned, ToNode};
 use aurora_page::{Lsn, PageId};
-use aurora_proto::NodeId;
+use aurora_proto::{NodeSet, Volume};
 use aurora_redo::PgId;
 use aurora_store::ScanPage;
 
+use crate::database::TaskId;
 use crate::database::reads::{READ_US_MAX, failure_response};
 use crate::database::session::{Response, Session};
-use crate::database::{DatabaseLayer, TaskId};
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
+use crate::simulation::messages::Event;
 
-/// The maximum number of pages per reply. It is small, so that a copy can fail partway through an extent.
+/// The maximum number of pages per reply. It is small, so that a copy can fail partway through a task.
 const PAGES_MAX: usize = 4;
+const POLL_US: u64 = 25_000;
 
-/// A scan request in flight.
+/// A scan in flight.
 #[derive(Debug)]
 pub(crate) struct PendingScan {
-    pub(crate) task: TaskId,
+    task: TaskId,
     pub(crate) session: Rc<Session>,
-    pub(crate) pages: Vec<PageId>,
-    pub(crate) at: Lsn,
-    pub(crate) found: Vec<(PageId, Arc<ScanPage>)>,
-    pub(crate) copies: Read,
-    pub(crate) began_us: u64,
+    pages: Vec<PageId>,
+    at: Lsn,
+    dispatch: Dispatch,
+    pace: Pace,
+    /// Every request so far, by its id. The network may repeat a reply at any time.
+    attempts: BTreeMap<u64, Attempt>,
+    replies: Vec<Vec<Arc<ScanPage>>>,
+    is_too_old: bool,
 }
 
 impl PendingScan {
-    fn lacks(&self, page: PageId) -> bool {
-        self.found.iter().all(|(found, _)| *found != page)
-    }
-
-    fn missing(&self) -> impl Iterator<Item = PageId> + '_ {
-        self.pages.iter().copied().filter(|page| self.lacks(*page))
+    /// Makes a task of each extent. `tails` are the log-only nodes.
+    pub(crate) fn new(
+        (task, session): (TaskId, &Rc<Session>),
+        (pages, at): (Vec<PageId>, Lsn),
+        tails: NodeSet,
+    ) -> PendingScan {
+        let (geometry, mut end) = (session.volume.geometry(), 0);
+        let extents = pages.chunk_by(|a, b| geometry.extent_of(*a) == geometry.extent_of(*b));
+        let tasks = extents.enumerate().map(|(turn, pages)| {
+            let copies = session
+                .volume
+                .writer()
+                .recipients(group_of(session, pages[0]));
+            end += pages.len();
+            Task {
+                turn,
+                limit_us: READ_US_MAX,
+                ..Task::new(end - pages.len()..end, copies.difference(tails))
+            }
+        });
+        PendingScan {
+            task,
+            session: session.clone(),
+            dispatch: Dispatch::new(tasks),
+            pages,
+            at,
+            pace: Pace::default(),
+            attempts: BTreeMap::new(),
+            replies: Vec::new(),
+            is_too_old: false,
+        }
     }
 }
 
+fn group_of(session: &Session, page: PageId) -> PgId {
+    PgId(session.volume.geometry().segment_of(page) as u32)
+}
+
 impl Simulation {
-    /// Requests some of the missing pages from the next copy.
-    pub(crate) fn ask_to_scan(&mut self, ticket: u64) {
-        let now = self.queue.now_us();
+    /// Sends the requests that are due, now and at intervals.
+    pub(crate) fn poll_scan(&mut self, ticket: u64) {
+        if (self.database.as_ref()).is_some_and(|it| it.scans.contains_key(&ticket)) {
+            self.queue.after(POLL_US, Event::RetryRead(ticket));
+            self.advance_scan(ticket);
+        }
+    }
+
+    fn advance_scan(&mut self, ticket: u64) {
         let Some(database) = &mut self.database else {
             return;
         };
-        let Some(scanning) = database.scans.get_mut(&ticket) else {
+        let Some(mut scan) = database.scans.remove(&ticket) else {
             return;
         };
-        if now - scanning.began_us > READ_US_MAX {
-            let response = failure_response(scanning.copies.is_too_old());
-            return self.end_scan(ticket, response);
+        let due = (scan.dispatch).due(&mut scan.pace, NodeSet::ALL, self.queue.now_us());
+        if scan.dispatch.has_given_up() {
+            return self.on_wake(scan.task, ticket, failure_response(scan.is_too_old));
         }
-        let pages: Vec<PageId> = scanning.missing().take(PAGES_MAX).collect();
-        let Some(first) = pages.first() else {
-            return self.end_scan(ticket, Response::Done);
-        };
-        let pg = PgId((first.0 / self.config.segment_pages) as u32);
-        let writer = scanning.session.volume.writer();
-        let (point, candidates) = read_point(&writer, pg, scanning.at);
-        drop(writer);
-        let next = scanning.copies.next(&mut database.router, candidates, now);
-        let (from, read) = (scanning.session.id, ticket);
-        let request = ToNode::Scan { read, pages, point };
-        if let Some(response) = self.take_step((from, ticket), next, request) {
-            self.end_scan(ticket, response);
+        if scan.dispatch.is_done() {
+            database.context.scanned.replace(scan.replies);
+            return self.on_wake(scan.task, ticket, Response::Done);
         }
-    }
-
-    fn end_scan(&mut self, ticket: u64, response: Response) {
-        let ended = self.database.as_mut().and_then(|database| {
-            let scanning = database.scans.remove(&ticket)?;
-            let pages = scanning.found.into_iter().map(|(_, page)| page);
-            *database.context.scanned.borrow_mut() = pages.collect();
-            Some(scanning.task)
-        });
-        if let Some(task) = ended {
-            self.on_wake(task, ticket, response);
+        let (from, mut requests) = (scan.session.id, Vec::new());
+        for attempt in due {
+            let pages = &scan.pages[attempt.units.clone()];
+            let (pages, read) = (
+                pages[..pages.len().min(PAGES_MAX)].to_vec(),
+                database.ticket(),
+            );
+            let pg = group_of(&scan.session, pages[0]);
+            let (point, _) = read_point(&scan.session.volume.writer(), pg, scan.at);
+            requests.push((attempt.node, ToNode::Scan { read, pages, point }));
+            scan.attempts.insert(read, attempt);
         }
+        database.scans.insert(ticket, scan);
+        self.send(from, requests);
     }
 
     /// Handles a copy's reply to a scan request.
-    pub(crate) fn on_scanned(&mut self, node: NodeId, ticket: u64, pages: Vec<Scanned>) {
-        let twice = self.config.has(InjectedBug::PagesFoldedTwice);
-        let now = self.queue.now_us();
-        let Some(DatabaseLayer { scans, router, .. }) = &mut self.database else {
+    pub(crate) fn on_scanned(&mut self, read: u64, pages: Vec<Scanned>) {
+        let mut scans = self.database.iter_mut().flat_map(|it| &mut it.scans);
+        let Some((&ticket, scan)) = scans.find(|(_, it)| it.attempts.contains_key(&read)) else {
             return;
         };
-        let Some(scanning) = scans.get_mut(&ticket) else {
-            return;
-        };
-        let mut refusal = None;
-        for Scanned(id, page) in pages {
-            match page {
-                Ok(page) if twice || scanning.lacks(id) => scanning.found.push((id, page)),
-                Ok(_) => {}
-                Err(why) => refusal = Some(why),
-            }
-        }
-        match refusal {
-            Some(why) => _ = scanning.copies.on_refusal(router, node, why),
-            None => {
-                scanning.copies.on_found(router, node, false, now);
-                self.ask_to_scan(ticket);
-            }
-        }
+        scan.is_too_old |= pages.iter().any(|it| matches!(it.1, Err(NoPage::TooOld)));
+        let found: Vec<_> = pages.into_iter().map_while(|it| it.1.ok()).collect();
+        let (attempt, now_us) = (&scan.attempts[&read], self.queue.now_us());
+        let counted = (scan.dispatch).on_answer(&mut scan.pace, attempt, found.len(), now_us);
+        scan.replies.extend(counted.map(|_| found));
+        self.advance_scan(ticket);
     }
 }

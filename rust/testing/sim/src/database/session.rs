@@ -85,7 +85,7 @@ pub enum Request {
     Session,
     /// A page as of an LSN, installed in the engine that needs it.
     Page(Rc<Session>, Rc<SimEngine>, PageId, Lsn),
-    /// Pages of one extent as of an LSN, as storage nodes scan them.
+    /// Pages as of an LSN, as storage nodes scan them.
     Scan(Rc<Session>, Vec<PageId>, Lsn),
     /// A new segment. The number is the segment count that the client saw.
     Grow(Rc<Session>, u64),
@@ -140,8 +140,8 @@ pub struct ClientContext {
     pub(crate) failure: RefCell<Option<String>>,
     pub(crate) request: RefCell<Option<Request>>,
     pub(crate) response: Cell<Option<Response>>,
-    /// The pages returned by the scan that has just completed.
-    pub(crate) scanned: RefCell<Vec<Arc<ScanPage>>>,
+    /// The pages of each reply that counts, for the scan that has just completed.
+    pub(crate) scanned: RefCell<Vec<Vec<Arc<ScanPage>>>>,
     pub(crate) newest: RefCell<Option<Rc<Session>>>,
     /// The manifest's current epoch.
     pub(crate) epoch: Cell<u64>,

@@ -243,7 +243,7 @@ impl Simulation {
             ToInstance::Scanned { read, pages } => {
                 let count = pages.iter().filter(|page| page.1.is_ok()).count();
                 self.note(format_args!("{to} <- {node} part {read}: {count} pages"));
-                return self.on_scanned(node, read, pages);
+                return self.on_scanned(read, pages);
             }
         };
         self.note(format_args!("{to} <- {node} {what}"));

@@ -120,8 +120,7 @@ fn plan(client: &Client) -> Plan {
     }
 }
 
-/// Aggregates a table like `runtime::scan`. The catalogue lists the extents, and the extent maps give their used pages.
-/// Each extent is aggregated once all its pages have arrived.
+/// Aggregates a table. The catalogue lists the extents, and the extent maps give their used pages.
 async fn scan(
     client: &Client,
     txn: &Txn,
@@ -130,23 +129,17 @@ async fn scan(
 ) -> Result<Result<Partial, ScanError>, Fail> {
     let at = txn.snapshot();
     let runs = client.step(|engine| engine.extents_of(table, at)).await?;
-    let mut total = Partial::new(job.clone());
+    let mut pages = Vec::new();
     for extent in runs.iter().flat_map(|run| run.first..run.first + run.count) {
-        let pages = used_pages(client, table, (extent, at)).await?;
-        if pages.is_empty() {
-            continue;
-        }
-        let mut part = Partial::new(job.clone());
-        for page in client.scan(pages, at).await? {
-            if let Err(error) = fold(&mut part, table, &page) {
-                return Ok(Err(error));
-            }
-        }
-        if let Err(error) = total.merge(part) {
-            return Ok(Err(error));
-        }
+        pages.extend(used_pages(client, table, (extent, at)).await?);
     }
-    Ok(Ok(total))
+    let (mut total, replies) = (Partial::new(job.clone()), client.scan(pages, at).await?);
+    let merged = replies.iter().try_for_each(|pages| {
+        let mut part = Partial::new(job.clone());
+        (pages.iter()).try_for_each(|page| fold(&mut part, table, page))?;
+        total.merge_wire(&part.into_wire())
+    });
+    Ok(merged.map(|()| total))
 }
 
 fn fold(part: &mut Partial, table: &Table, page: &ScanPage) -> Result<(), ScanError> {

@@ -1,12 +1,12 @@
 //! The messages that ask a storage server for work.
 
+use aurora_instance::query::message::{Pages, ScanAnswer, ScanPlan, ScanRequest, Select};
+use aurora_instance::scan_cache::extent::UsedPages;
 use aurora_node::{Seed, wire};
 use aurora_page::{Lsn, ObjectId, PageId};
 use aurora_redo::{BlobId, History, PgId};
 use aurora_store::NodeFile;
-use aurora_volume::remote::work::{
-    Bytes, Extent, Fold, Folded, PinnedLayerList, RequiredState, Rows, RowsResult, Work,
-};
+use aurora_volume::remote::work::{Bytes, PinnedLayerList, RequiredState, Work};
 
 use crate::testing::damage;
 
@@ -14,8 +14,8 @@ use crate::testing::damage;
 fn damaged_requests_and_results_never_panic_a_decoder() {
     let decode = |bytes: &[u8]| {
         let _ = wire::decode::<Work>(bytes);
-        let _ = wire::decode::<Result<Folded, String>>(bytes);
-        let _ = wire::decode::<Result<RowsResult, String>>(bytes);
+        let _ = wire::decode::<ScanRequest>(bytes);
+        let _ = wire::decode::<ScanAnswer>(bytes);
         let _ = wire::decode::<Result<PinnedLayerList, String>>(bytes);
     };
     let (at, bytes) = (Lsn(300), Bytes(vec![7; 20]));
@@ -23,28 +23,32 @@ fn damaged_requests_and_results_never_panic_a_decoder() {
         epoch: 2,
         groups: vec![(PgId(0), at), (PgId(9), at)],
     };
-    let extent = Extent {
-        number: 4,
+    let extent = UsedPages {
+        extent: 4,
         first: PageId(256),
         bits: u64::MAX,
-        changed: at,
     };
+    let plan = ScanPlan {
+        table: ObjectId(5),
+        at,
+        select: Select::Job(bytes.clone()),
+        bounds: [None, Some(vec![1, 2])],
+        groups: vec![PgId(0), PgId(9)],
+    };
+    let extents = Pages::Extents {
+        extents: vec![extent; 2],
+        having: Some(bytes.clone()),
+    };
+    for pages in [extents, Pages::Leaves(vec![(PageId(256), true)])] {
+        let plan = Some(Box::new(plan.clone()));
+        damage(&ScanRequest { plan, pages }, decode);
+    }
     let requests = [
-        Work::Fold(Fold {
+        Work::Scan {
             state: state.clone(),
-            at,
-            table: ObjectId(5),
-            job: bytes.clone(),
-            extents: vec![extent; 2],
-        }),
-        Work::Rows(Rows {
-            state: state.clone(),
-            at,
-            table: ObjectId(5),
-            job: bytes.clone(),
-            bounds: [None, Some(vec![1, 2])],
-            leaves: vec![(PageId(256), true)],
-        }),
+            changed: vec![at; 2],
+            request: bytes.clone(),
+        },
         Work::Records {
             state: state.clone(),
             range: (Lsn(1), at),

@@ -13,7 +13,7 @@
 //! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
 //! | `auto_values` | draws auto-increment values from the owner, and looks up the next one |
-//! | `owner_scan`, `owner_rows` | queries that go to the storage nodes in the owner's process |
+//! | `owner_scan` | queries that go to the storage nodes in the owner's process |
 //! | `ordered` | chooses where the leaves of an ordered scan come from |
 //! | `storage` | reads and queries that go straight to the nodes of a distributed cluster |
 //! | `courier` | sends its loads and commits to those nodes |
@@ -28,7 +28,6 @@ mod join;
 mod link;
 mod locator;
 mod ordered;
-mod owner_rows;
 mod owner_scan;
 mod owning;
 mod shares;

@@ -4,13 +4,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_engine::{LeafInRange, LeafWalk, OverflowReader, Prefetch};
-use aurora_instance::query::leaf_batches::{
-    BatchMaker, Leaves, LoadedLeaf, OrderedError, Part, PartOutput, RunLeaves,
-};
-use aurora_instance::query::on_servers::Servers;
-use aurora_instance::query::ordered::{OrderedScan, ScanHead};
+use aurora_instance::query::leaf_batches::{Leaves, LoadedLeaf, RunLeaves};
+use aurora_instance::query::link::Reach;
+use aurora_instance::query::ordered::{Asked, OrderedScan, OverLink, ScanHead};
 use aurora_instance::query::ordered_pages::{LastExtent, LeafPages};
-use aurora_instance::query::rows_on_servers::{Answer, ReachesServers};
 use aurora_instance::query::stats::{PqRequest, ScanReport};
 use aurora_os::error::Result;
 use aurora_os::util::interrupt::Interrupt;
@@ -19,7 +16,7 @@ use aurora_scan::Job;
 use aurora_volume::volume::group_of;
 
 use crate::cluster::Cluster;
-use crate::shared::member::owner_rows::OwnerRows;
+use crate::shared::member::owner_scan::OwnerRows;
 use crate::shared::member::{Core, Member};
 use crate::shared::owner::call::check_read_point;
 use crate::shared::owner::own_member::Sequencer;
@@ -39,8 +36,8 @@ enum Nodes {
     Own(Box<LeafPages>, Arc<Sequencer>),
     /// The nodes run in another process, which is the owner.
     Owner(OwnerRows),
-    /// The nodes are storage servers, or the owner cannot run this scan.
-    Elsewhere,
+    /// The nodes are storage servers.
+    Servers,
 }
 
 impl MemberHead {
@@ -101,48 +98,34 @@ impl Leaves for MemberHead {
             engine.resume_overflow_read(&mut reader)
         })
     }
-}
 
-impl ReachesServers for MemberHead {
-    fn has_servers(&self) -> bool {
-        self.core.direct.is_some()
-    }
-
-    fn ask(
-        &self,
-        last: PageId,
-        is_cancelled: Interrupt<'_>,
-        request: &dyn Fn(&Servers<'_>) -> Answer,
-    ) -> Answer {
-        self.core.check_open()?;
-        let newest = group_of(self.core.volume.geometry(), last);
-        self.core
-            .on_servers((self.at, newest), is_cancelled, request)
+    fn report(&self, report: &mut ScanReport) {
+        if let Nodes::Own(pages, _) = &self.nodes {
+            pages.report(report);
+        }
     }
 }
 
 impl ScanHead for MemberHead {
-    fn report(&self, report: &mut ScanReport) {
-        match &self.nodes {
-            Nodes::Own(pages, _) => pages.report(report),
-            Nodes::Owner(rows) => rows.finish(&self.core, report),
-            Nodes::Elsewhere => {}
+    fn reach(&self) -> Option<Reach> {
+        match self.nodes {
+            Nodes::Owner(_) => Some(Reach::Owner),
+            _ => self.core.direct.as_ref().map(|_| Reach::Servers),
         }
     }
 
-    fn delegates(&self) -> bool {
-        matches!(self.nodes, Nodes::Owner(_))
+    fn with_link(&self, last: PageId, is_cancelled: Interrupt<'_>, ask: OverLink<'_>) -> Asked {
+        self.core.check_open()?;
+        if let Nodes::Owner(rows) = &self.nodes {
+            return ask(&mut rows.link(&self.core));
+        }
+        let newest = group_of(self.core.volume.geometry(), last);
+        (self.core).on_servers((self.at, newest), is_cancelled, |it| ask(&mut it.link()))
     }
 
-    fn delegate(
-        &self,
-        maker: &BatchMaker,
-        part: &Part,
-        is_cancelled: Interrupt<'_>,
-    ) -> Result<Option<PartOutput>, OrderedError> {
-        match &self.nodes {
-            Nodes::Owner(rows) => rows.make(&self.core, maker, part, is_cancelled),
-            Nodes::Own(..) | Nodes::Elsewhere => Ok(None),
+    fn end(&self, report: &ScanReport) {
+        if let Nodes::Owner(rows) = &self.nodes {
+            rows.end(&self.core, report);
         }
     }
 }
@@ -160,7 +143,7 @@ impl Member {
     ) -> Result<OrderedScan> {
         let (core, at) = (self.core.clone(), walk.at());
         self.wait_durable(at, interrupt)?;
-        let (nodes, request) = self.nodes_for(&walk, job.as_deref(), interrupt)?;
+        let (nodes, request) = self.nodes_for(&walk, interrupt)?;
         let head = Box::new(MemberHead { core, at, nodes });
         Ok(OrderedScan::new(head, (walk, job), request))
     }
@@ -168,23 +151,22 @@ impl Member {
     fn nodes_for(
         &self,
         walk: &LeafWalk,
-        job: Option<&Job>,
         interrupt: Interrupt<'_>,
     ) -> Result<(Nodes, Option<PqRequest>)> {
         if let Some(own) = self.core.sequencer() {
             let open = |cluster: &Cluster, interrupt: Interrupt<'_>| {
                 let (query, at) = (&cluster.parts().query, walk.at());
-                let opened = query.open_leaves((walk.table().id, at), true, interrupt)?;
-                check_read_point(cluster, at).map(|()| opened)
+                let request = query.begin_ordered();
+                let pages = LeafPages::open(query, (walk.table().id, at), interrupt)?;
+                check_read_point(cluster, at).map(|()| (pages, Some(request)))
             };
             if let Some((pages, request)) = self.core.at_sequencer(&own, interrupt, open)? {
                 return Ok((Nodes::Own(Box::new(pages), own), request));
             }
         }
         if self.is_distributed() {
-            return Ok((Nodes::Elsewhere, None));
+            return Ok((Nodes::Servers, None));
         }
-        let rows = OwnerRows::open(&self.core, walk, job, interrupt)?;
-        Ok((rows.map_or(Nodes::Elsewhere, Nodes::Owner), None))
+        Ok((Nodes::Owner(OwnerRows::begin(&self.core, interrupt)?), None))
     }
 }

@@ -1,123 +1,123 @@
-//! Runs a grouped or sorted query on the storage nodes in the owner's process: directly if this process is the owner,
-//! and otherwise through calls over the socket.
+//! The link of a scan to the storage nodes in the owner's process.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::Instant;
-
-use aurora_engine::Table;
-use aurora_instance::query::fold::QueryError;
-use aurora_instance::query::head::Head;
-use aurora_instance::query::on_servers::{Caller, Gather, Outcome};
-use aurora_instance::query::spill::{Scanned, Spill, spill_share};
+use aurora_coordinator::{Attempt, Task};
+use aurora_instance::query::link::{ScanLink, Waiter};
+use aurora_instance::query::message::{Pages, ScanAnswer, ScanFault, ScanPlan, ScanRequest};
 use aurora_instance::query::stats::ScanReport;
 use aurora_os::error::{Error, Result};
-use aurora_os::util::clock::micros;
-use aurora_os::util::interrupt::{Interrupt, check_interrupt};
-use aurora_page::Lsn;
-use aurora_scan::{Job, Partial, ScanError};
-use serde::de::DeserializeOwned;
+use aurora_os::util::interrupt::Interrupt;
+use aurora_proto::{NodeId, NodeSet};
+use parking_lot::Mutex;
 
+use crate::shared::member::Core;
 use crate::shared::member::call::{Channel, Failure};
-use crate::shared::member::{Core, Member};
-use crate::shared::message::{Bytes, Call};
-use crate::shared::owner::call::check_read_point;
-use crate::shared::scan_message::{FoldedParts, ScanCall, ScanFault, ScanReply};
+use crate::shared::message::{Call, Reply, ScanEvent};
+use crate::shared::socket::frame_of;
 
-/// The size limit of an encoded plan, which must fit in one message.
-const JOB_BYTES_MAX: usize = 512 << 20;
-
-/// Encodes a plan for the owner. Returns `None` if it is too large to send.
-pub(super) fn encode_for_owner(job: &Job) -> Option<Bytes> {
-    let encoded = job.encode().filter(|it| it.len() <= JOB_BYTES_MAX);
-    encoded.map(Bytes)
+/// Makes one call at a time to the owner, which is its only node.
+pub(super) struct OwnerLink<'l> {
+    core: &'l Core,
+    rows: Option<&'l OwnerRows>,
+    /// The request that `receive` will send, and a connection on which its scan is open already.
+    next: Option<(Attempt, Call, Option<Channel>)>,
 }
 
-impl Member {
-    /// Implements [`Member::scan`] for an embedded cluster. The read point `at` must already be durable.
-    pub(super) fn scan_at_owner(
-        &self,
-        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
-        job: &Arc<Job>,
-        at: Lsn,
-        caller: Caller<'_>,
-    ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>> {
-        if let Some(cluster) = self.own_cluster() {
-            check_read_point(&cluster, at)?;
-            let done = cluster.scan(source, (job, Gather::All), at, caller);
-            // If a hand-over closed the cluster meanwhile, fall through and run the scan on the next owner.
-            if matches!(done, Ok(Ok(_)) | Err(Error::Interrupted)) || !cluster.is_closed() {
-                return done;
-            }
-        }
-        QueryError::split(self.scan_by_calls(source, job, at, caller))
+impl OwnerLink<'_> {
+    pub fn new(core: &Core) -> OwnerLink<'_> {
+        let (rows, next) = (None, None);
+        OwnerLink { core, rows, next }
+    }
+}
+
+impl ScanLink for OwnerLink<'_> {
+    fn tasks(&mut self, pages: &Pages) -> Vec<Task> {
+        vec![Task::new(0..pages.count(), NodeSet::one(NodeId(0)))]
     }
 
-    fn scan_by_calls(
-        &self,
-        source: (&Arc<Table>, Option<&BTreeSet<u64>>),
-        job: &Arc<Job>,
-        at: Lsn,
-        (interrupt, on_progress): Caller<'_>,
-    ) -> Outcome {
-        let (core, begun) = (&self.core, Instant::now());
-        let Some(encoded) = encode_for_owner(job) else {
+    fn send(&mut self, attempt: Attempt, plan: &ScanPlan, pages: Pages) -> Result<()> {
+        let open = self.rows.and_then(|rows| rows.idle.lock().pop());
+        let plan = open.is_none().then(|| Box::new(plan.clone()));
+        self.next = Some((attempt, Call::Scan(ScanRequest { plan, pages }), open));
+        Ok(())
+    }
+
+    fn receive(&mut self, waiter: Waiter<'_>) -> Result<Option<(Attempt, ScanAnswer)>> {
+        let (core, (interrupt, on_progress)) = (self.core, waiter);
+        let Some((attempt, call, open)) = self.next.take() else {
             return Ok(None);
         };
-        let parts = self.used_pages(source, at, interrupt)?;
-        let (mut total, mut spill) = (Partial::new(job.clone()), None::<Spill>);
-        let mut report = ScanReport::default();
-        let mut having = job.encode_having().map(Bytes);
-        while let Some(left @ [_, ..]) = parts.get(report.parts as usize..) {
-            let call = Call::Scan(ScanCall::Fold {
-                table: source.0.id,
-                at,
-                job: encoded.clone(),
-                having: having.take(),
-                parts: left.to_vec(),
-            });
-            let on_progress = |more| on_progress(report.parts + more, parts.len() as u64);
-            let read_reply =
-                |channel: &mut Channel| core.read_scan_reply(channel, interrupt, &on_progress);
-            let (channel, folded) = core.call_with_retry(&call, interrupt, read_reply)?;
-            core.recycle_channel(channel);
-            let folded: FoldedParts = match folded {
-                Ok(folded) => folded,
-                Err(fault) => return fault.into_outcome(),
-            };
-            for partial in &folded.partials {
-                total.merge_wire(partial)?;
-                if total.is_over(spill_share(job, 1)) {
-                    let create = || Spill::new(self.temp_location(), job);
-                    spill.get_or_insert_with(create).take(&mut total)?;
-                }
-                check_interrupt(interrupt)?;
-            }
-            report.add(folded.report);
-        }
-        (report.at, report.spilled) = (at, spill.is_some());
-        let scanned = Scanned::of(total, spill)?;
-        report.took_us = micros(begun.elapsed());
-        Ok(Some((scanned, report)))
-    }
-}
-
-impl Core {
-    /// Waits for the answer to a [`ScanCall`]. The callback receives the number of extents started so far.
-    pub(super) fn read_scan_reply<T: DeserializeOwned>(
-        &self,
-        channel: &mut Channel,
-        interrupt: Interrupt<'_>,
-        on_progress: &dyn Fn(u64),
-    ) -> Result<Result<T, ScanFault>, Failure> {
-        loop {
-            match self.receive::<ScanReply<T>>(channel, interrupt)? {
-                ScanReply::Done(done) => return Ok(done),
-                ScanReply::Progress(parts) => on_progress(parts),
+        let read = |channel: &mut Channel| loop {
+            channel.inbox.expects_large = self.rows.is_some();
+            match core.receive(channel, interrupt)? {
+                ScanEvent::Done(answer) => return Ok(*answer),
+                ScanEvent::Progress(parts) => on_progress(parts),
             }
             if interrupt() {
                 return Err(Failure::Aborted(Error::Interrupted));
             }
+        };
+        let (channel, answer) = match open {
+            None => core.call_with_retry(&call, interrupt, read)?,
+            Some(mut open) => match send(core, &mut open, &call, interrupt).and_then(read) {
+                Ok(answer) => (open, answer),
+                // The next owner does not have the plan.
+                Err(Failure::Lost) => return Ok(Some((attempt, Err(ScanFault::Unavailable)))),
+                Err(Failure::Aborted(error)) => return Err(error),
+            },
+        };
+        match self.rows {
+            Some(rows) => rows.idle.lock().extend(answer.is_ok().then_some(channel)),
+            None => core.recycle_channel(channel),
+        }
+        Ok(Some((attempt, answer)))
+    }
+}
+
+/// The connections that the threads of an ordered scan share. Dropping them ends the scan at the owner.
+pub(super) struct OwnerRows {
+    /// The connection that represents the scan in the owner's query statistics. It reads no rows: a reading connection
+    /// is closed when a `LIMIT` ends the scan early, and the scan would then count as failed.
+    counted: Mutex<Option<Channel>>,
+    /// Connections on which the scan is open, and that no thread is using.
+    idle: Mutex<Vec<Channel>>,
+}
+
+impl OwnerRows {
+    pub fn begin(core: &Core, interrupt: Interrupt<'_>) -> Result<OwnerRows> {
+        let read = |channel: &mut Channel| core.receive::<Reply>(channel, interrupt);
+        let (counted, _) = core.call_with_retry(&Call::BeginScan, interrupt, read)?;
+        Ok(OwnerRows {
+            counted: Mutex::new(Some(counted)),
+            idle: Mutex::default(),
+        })
+    }
+
+    pub fn link<'l>(&'l self, core: &'l Core) -> OwnerLink<'l> {
+        let (rows, next) = (Some(self), None);
+        OwnerLink { core, rows, next }
+    }
+
+    /// Ends the scan at the owner. All rows have arrived, so a failure affects only the owner's statistics.
+    pub fn end(&self, core: &Core, report: &ScanReport) {
+        let (call, never) = (Call::EndScan(Box::new(report.clone())), &|| false);
+        let idle = std::mem::take(&mut *self.idle.lock());
+        for mut channel in idle.into_iter().chain(self.counted.lock().take()) {
+            channel.inbox.expects_large = false;
+            let sent = send(core, &mut channel, &call, never);
+            if sent.and_then(|it| core.receive::<Reply>(it, never)).is_ok() {
+                core.recycle_channel(channel);
+            }
         }
     }
+}
+
+fn send<'c>(
+    core: &Core,
+    channel: &'c mut Channel,
+    call: &Call,
+    interrupt: Interrupt<'_>,
+) -> Result<&'c mut Channel, Failure> {
+    let frame = frame_of(call).map_err(|it| Failure::Aborted(Error::corrupt(it)))?;
+    core.send_frame(channel, &frame, interrupt)?;
+    Ok(channel)
 }

@@ -8,25 +8,30 @@
 //! The storage nodes still do the scanning. The replicas relieve the head of merging the many partial results. The head
 //! runs any fragment that a replica does not answer.
 
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::thread::Builder;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::{Builder, Scope};
 use std::time::{Duration, Instant};
 
-use aurora_instance::query::on_servers::{Gather, Share, encode_job, tasks_of};
+use aurora_coordinator::{Attempt, Task};
+use aurora_instance::query::fold::{Caller, Folds, QueryError};
+use aurora_instance::query::gather::{Gather, Gathering};
+use aurora_instance::query::leaf_batches::Leaves;
+use aurora_instance::query::link::{ScanLink, Waiter};
+use aurora_instance::query::message::{
+    Pages, ScanAnswer, ScanFault, ScanPlan, ScanReply, ScanRequest,
+};
+use aurora_instance::query::on_servers::ranges_of;
+use aurora_instance::query::run::{OpenScan, Site};
 use aurora_instance::query::spill::Scanned;
-use aurora_instance::query::stats::NodeReport;
 use aurora_instance::scan_cache::extent::UsedPages;
-use aurora_os::error::{Error, Result};
-use aurora_os::util::clock::micros;
+use aurora_os::error::Result;
 use aurora_os::util::interrupt::Interrupt;
-use aurora_page::{Lsn, ObjectId};
-use aurora_redo::PgId;
+use aurora_proto::{NodeId, NodeSet};
 use aurora_scan::Job;
-use aurora_volume::remote::work::Folded;
-use serde::{Deserialize, Serialize};
 
 use crate::shared::member::Core;
 use crate::shared::message::{Bytes, Call};
@@ -39,100 +44,134 @@ const CATCH_UP_LIMIT: Duration = Duration::from_secs(1);
 /// A replica rejects further fragments while it runs this many.
 const RUNNING_MAX: usize = 8;
 
-/// One replica's fragment of a query. The head pins the read point against garbage collection.
-#[derive(Debug, Serialize, Deserialize)]
-pub(in crate::shared) struct FragmentRequest {
-    table: ObjectId,
-    at: Lsn,
-    job: Bytes,
-    parts: Vec<UsedPages>,
-    /// The protection groups of the whole query. Overflow values may be stored in any of them.
-    groups: Vec<PgId>,
+/// The link of a query to the replicas. A node's id is an index in `names`. Each request waits in a thread of its own.
+struct ReplicaLink<'scope, 'env> {
+    core: &'env Core,
+    names: &'env [String],
+    /// The extents, as the storage servers' tasks. A fragment splits none of them.
+    ranges: &'env [Range<usize>],
+    scope: &'scope Scope<'scope, 'env>,
+    is_dropped: &'env AtomicBool,
+    sender: Sender<(Attempt, ScanAnswer)>,
+    answers: Receiver<(Attempt, ScanAnswer)>,
 }
 
-impl Core {
-    /// Splits a query among the replicas. Returns their results, and the extents that the caller must still scan.
-    pub(super) fn split_among_replicas(
-        &self,
-        (table, parts, groups): (ObjectId, Vec<UsedPages>, &[PgId]),
-        (job, at): (&Job, Lsn),
-        interrupt: Interrupt<'_>,
-    ) -> Result<(Vec<Share>, Vec<UsedPages>)> {
-        let tasks: Vec<&[UsedPages]> = tasks_of(self.volume.geometry(), &parts).collect();
-        let Some(job) = encode_job(job).filter(|_| tasks.len() >= 2 * TASKS_MIN) else {
-            return Ok((Vec::new(), parts));
+impl ScanLink for ReplicaLink<'_, '_> {
+    fn tasks(&mut self, _: &Pages) -> Vec<Task> {
+        let (ranges, count) = (self.ranges, self.names.len());
+        let task = |index: usize| {
+            let own = &ranges[index * ranges.len() / count..(index + 1) * ranges.len() / count];
+            let units = own[0].start..own[own.len() - 1].end;
+            Task::new(units, NodeSet::one(NodeId(index as u16)))
         };
-        let mut replicas: Vec<String> = self.ask(&Call::Replicas, interrupt)?;
-        replicas.truncate(tasks.len() / TASKS_MIN);
-        if replicas.len() < 2 {
-            return Ok((Vec::new(), parts));
-        }
-        let boundary = |index: usize| index * tasks.len() / replicas.len();
-        let request = |index: usize| FragmentRequest {
-            table,
-            at,
-            job: Bytes(job.clone()),
-            parts: tasks[boundary(index)..boundary(index + 1)].concat(),
-            groups: groups.to_vec(),
-        };
-        let requests: Vec<FragmentRequest> = (0..replicas.len()).map(request).collect();
-        let results = self.ask_replicas(&replicas, &requests, interrupt)?;
-        let unanswered = requests
-            .into_iter()
-            .zip(&results)
-            .filter(|(_, it)| it.is_none());
-        let left = unanswered.flat_map(|(request, _)| request.parts).collect();
-        Ok((results.into_iter().flatten().collect(), left))
+        (0..count).map(task).collect()
     }
 
-    /// Sends the replicas their fragments in parallel. Only the calling thread may call `interrupt`.
-    fn ask_replicas(
+    fn is_optional(&self) -> bool {
+        true
+    }
+
+    fn send(&mut self, attempt: Attempt, plan: &ScanPlan, pages: Pages) -> Result<()> {
+        let plan = Some(Box::new(plan.clone()));
+        let request = Bytes::of(&ScanRequest { plan, pages })?;
+        let (core, is_dropped) = (self.core, self.is_dropped);
+        let name = &self.names[usize::from(attempt.node.0)];
+        let (sender, own) = (self.sender.clone(), attempt.clone());
+        let ask = move || {
+            let reply = core.ask_replica(name, request, &|| is_dropped.load(Ordering::Acquire));
+            // The send fails only if the link is dropped.
+            let _ = sender.send((own, reply.ok_or(ScanFault::Unavailable)));
+        };
+        let thread = Builder::new().name("aurora-share".into());
+        if thread.spawn_scoped(self.scope, ask).is_err() {
+            let _ = self.sender.send((attempt, Err(ScanFault::Unavailable)));
+        }
+        Ok(())
+    }
+
+    fn receive(&mut self, _: Waiter<'_>) -> Result<Option<(Attempt, ScanAnswer)>> {
+        Ok(self.answers.recv_timeout(POLL).ok())
+    }
+}
+
+impl Drop for ReplicaLink<'_, '_> {
+    fn drop(&mut self) {
+        self.is_dropped.store(true, Ordering::Release);
+    }
+}
+
+/// A replica, which passes its fragment on to the storage servers.
+struct ViaServers<'v>(&'v Core, &'v ScanPlan);
+
+impl Site for ViaServers<'_> {
+    fn fold(
         &self,
-        replicas: &[String],
-        requests: &[FragmentRequest],
-        interrupt: Interrupt<'_>,
-    ) -> Result<Vec<Option<Share>>> {
-        let (stop, (done, answers)) = (AtomicBool::new(false), channel());
-        let mut results: Vec<Option<Share>> = replicas.iter().map(|_| None).collect();
-        std::thread::scope(|scope| {
-            for (index, (replica, request)) in replicas.iter().zip(requests).enumerate() {
-                let (done, stop) = (done.clone(), || stop.load(Ordering::Acquire));
-                let ask = move || done.send((index, self.ask_replica(replica, request, &stop)));
-                // If the thread cannot start, this fragment stays unanswered and the head runs it itself.
-                let _ = (Builder::new().name("aurora-share".into())).spawn_scoped(scope, ask);
-            }
-            drop(done);
-            loop {
-                match answers.recv_timeout(POLL) {
-                    Ok((index, result)) => results[index] = result,
-                    Err(RecvTimeoutError::Disconnected) => return Ok(results),
-                    Err(RecvTimeoutError::Timeout) if interrupt() => {
-                        stop.store(true, Ordering::Release);
-                        return Err(Error::Interrupted);
-                    }
-                    Err(RecvTimeoutError::Timeout) => {}
-                }
-            }
+        job: &Arc<Job>,
+        extents: &[UsedPages],
+        _: bool,
+        caller: Caller<'_>,
+    ) -> Result<Folds, ScanFault> {
+        let (work, location) = (
+            (self.1, extents.to_vec()),
+            self.0.owner_finder.temp_location(),
+        );
+        let gathering = Gathering::new(work, (job, Gather::Unspilled), location);
+        let Some((Scanned::Whole(partial), report)) =
+            self.0.finish_on_servers(gathering, caller)?
+        else {
+            return Err(ScanFault::Declined);
+        };
+        Ok(Folds {
+            partials: vec![*partial],
+            loose: Vec::new(),
+            report,
         })
     }
 
-    fn ask_replica(
+    fn leaves(&self) -> Option<(&dyn Leaves, usize)> {
+        None
+    }
+}
+
+impl Core {
+    /// Splits a query among the replicas, if it is large enough.
+    pub(super) fn gather_from_replicas(
         &self,
-        name: &str,
-        request: &FragmentRequest,
-        stop: Interrupt<'_>,
-    ) -> Option<Share> {
-        let (replica, request, begun) = (name.into(), Bytes::of(request).ok()?, Instant::now());
-        let result: Option<Bytes> = self
-            .ask(&Call::RelayFragment { replica, request }, stop)
-            .ok()?;
-        let folded: Folded = decode(&result?.0).ok()?;
-        let report = NodeReport {
-            node: name.into(),
-            pages: folded.pages,
-            took_us: micros(begun.elapsed()),
-        };
-        Some((report, folded))
+        gathering: &mut Gathering<'_>,
+        caller: Caller<'_>,
+    ) -> Result<(), QueryError> {
+        let ranges = ranges_of(self.volume.geometry(), gathering.left());
+        if ranges.len() < 2 * TASKS_MIN {
+            return Ok(());
+        }
+        let mut names: Vec<String> = self.ask(&Call::Replicas, caller.0)?;
+        names.truncate(ranges.len() / TASKS_MIN);
+        if names.len() < 2 {
+            return Ok(());
+        }
+        let (is_dropped, (sender, answers)) = (AtomicBool::new(false), channel());
+        std::thread::scope(|scope| {
+            let mut link = ReplicaLink {
+                core: self,
+                names: &names,
+                ranges: &ranges,
+                scope,
+                is_dropped: &is_dropped,
+                sender,
+                answers,
+            };
+            gathering.ask(&mut link, caller)
+        })
+    }
+
+    fn ask_replica(&self, name: &str, request: Bytes, stop: Interrupt<'_>) -> Option<ScanReply> {
+        let (replica, begun) = (name.into(), Instant::now());
+        let call = Call::RelayFragment { replica, request };
+        let result: Option<Bytes> = self.ask(&call, stop).ok()?;
+        let mut reply: ScanReply = decode(&result?.0).ok()?;
+        reply.report.replicas = reply.report.as_work_of(name, begun.elapsed());
+        reply.report.nodes.clear();
+        Some(reply)
     }
 
     /// Runs a fragment in a thread of its own, because the link's thread must go on applying the feed.
@@ -161,23 +200,14 @@ impl Core {
     }
 
     fn run_fragment(&self, request: &[u8], has_ended: Interrupt<'_>) -> Option<Bytes> {
-        let (request, begun) = (decode::<FragmentRequest>(request).ok()?, Instant::now());
-        let job = Arc::new(Job::decode(&request.job.0)?);
-        (self.wait_durable(request.at, &|| begun.elapsed() > CATCH_UP_LIMIT)).ok()?;
-        let source = (request.table, &request.parts[..], &request.groups[..]);
-        let query = (&job, Gather::Unspilled, &[][..]);
-        let done = self.scan_on_nodes(source, query, request.at, (has_ended, &|_, _| ()));
-        let (Scanned::Whole(partial), report) = done.ok()?? else {
-            return None;
-        };
-        let folded = Folded {
-            loose: Vec::new(),
-            extents: request.parts.len(),
-            partial: partial.into_wire(),
-            pages: report.nodes.iter().map(|node| node.pages).sum(),
-            pages_cached: report.pages_cached,
-            bytes_scanned: report.bytes_scanned,
-        };
-        Bytes::of(&folded).ok()
+        let (request, begun) = (decode::<ScanRequest>(request).ok()?, Instant::now());
+        let plan = request.plan?;
+        (self.wait_durable(plan.at, &|| begun.elapsed() > CATCH_UP_LIMIT)).ok()?;
+        let (scan, site) = (
+            OpenScan::new((*plan).clone()).ok()?,
+            ViaServers(self, &plan),
+        );
+        let reply = scan.run(&site, &request.pages, (has_ended, &|_, _| ()));
+        Bytes::of(&reply.ok()?).ok()
     }
 }

@@ -10,20 +10,21 @@ use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use aurora_engine::{LeafWalk, MtrUpdate, Run, Table};
-use aurora_instance::query::fold::QueryError;
+use aurora_instance::query::fold::{Caller, QueryError};
+use aurora_instance::query::gather::{Gather, Gathering, Outcome};
 use aurora_instance::query::head::Head;
-use aurora_instance::query::on_servers::{Caller, Gather, Outcome, Servers, Share, groups_of};
+use aurora_instance::query::link::Reach;
+use aurora_instance::query::message::ScanPlan;
+use aurora_instance::query::on_servers::Servers;
 use aurora_instance::query::ordered::Walk;
 use aurora_instance::query::pushdown::{Estimate, ResultKind};
-use aurora_instance::query::spill::{Scanned, Spill};
+use aurora_instance::query::spill::Scanned;
 use aurora_instance::query::stats::ScanReport;
-use aurora_instance::scan_cache::extent::UsedPages;
 use aurora_instance::scan_cache::loose::worth_repacking;
 use aurora_node::ReadPoint;
 use aurora_os::error::{Error, Result};
-use aurora_os::util::clock::micros;
 use aurora_os::util::interrupt::Interrupt;
-use aurora_page::{Geometry, Lsn, ObjectId, Page, PageId};
+use aurora_page::{Geometry, Lsn, Page, PageId};
 use aurora_proto::NodeSet;
 use aurora_redo::PgId;
 use aurora_scan::{Job, ScanError};
@@ -35,6 +36,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use crate::cluster::Cluster;
+use crate::shared::member::owner_scan::OwnerLink;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::Call;
 use crate::shared::owner::call::check_read_point;
@@ -157,18 +159,19 @@ impl Core {
         Ok(Some((direct, map)))
     }
 
-    /// Runs a parallel query directly on the storage servers, through [`Servers::scan`].
-    pub(super) fn scan_on_nodes(
+    /// Asks the storage servers for the rest of a parallel query, and returns its result.
+    pub(super) fn finish_on_servers(
         &self,
-        (table, parts, groups): (ObjectId, &[UsedPages], &[PgId]),
-        (job, gather, shares): (&Arc<Job>, Gather, &[Share]),
-        at: Lsn,
+        mut gathering: Gathering<'_>,
         caller: Caller<'_>,
     ) -> Outcome {
-        let newest = groups.iter().copied().max().unwrap_or_default();
-        self.on_servers((at, newest), caller.0, |servers| {
-            servers.scan((table, parts, groups), (job, gather, shares), caller)
-        })
+        let ScanPlan { at, groups, .. } = gathering.plan;
+        let newest = groups.last().copied().unwrap_or_default();
+        let done = self.on_servers((*at, newest), caller.0, |it| {
+            it.gather(&mut gathering, caller)
+        })?;
+        // Without that answer, even a complete result may be from another timeline.
+        done.map_or(Ok(None), |()| gathering.finish())
     }
 
     /// Calls `request` with the storage servers of the protection groups up to `newest`. Returns `None` if they cannot
@@ -177,14 +180,14 @@ impl Core {
         &self,
         (at, newest): (Lsn, PgId),
         interrupt: Interrupt<'_>,
-        request: impl Fn(&Servers<'_>) -> Result<Option<T>, E>,
+        mut request: impl FnMut(&Servers<'_>) -> Result<Option<T>, E>,
     ) -> Result<Option<T>, E> {
         // On the sequencer no feed keeps the map current, and the owner's own view serves instead.
         while let Some(own) = self.sequencer() {
             let ask = |cluster: &Cluster, _: Interrupt<'_>| {
                 check_read_point(cluster, at)?;
                 let parts = cluster.parts();
-                match (parts.query).on_servers((at, &parts.volume.history()), &request) {
+                match (parts.query).on_servers((at, &parts.volume.history()), &mut request) {
                     Ok(None) | Err(_) if own.has_left() => Err(Error::Closed),
                     done => Ok(done),
                 }
@@ -207,11 +210,9 @@ impl Core {
             client: &direct.client,
             geometry: self.volume.geometry(),
             epoch: map.epoch,
-            at,
             changes: &direct.changes,
             locate: &|pg| direct.locate(map.epoch, pg, at),
             slow: NodeSet::EMPTY,
-            spill: &|job| Spill::new(self.owner_finder.temp_location(), job),
             repack: &repack,
         })
     }
@@ -285,30 +286,39 @@ impl Member {
         source: (&Arc<Table>, Option<&BTreeSet<u64>>),
         (job, gather): (&Arc<Job>, Gather),
         at: Lsn,
-        (interrupt, on_progress): (Interrupt<'_>, &(dyn Fn(u64, u64) + Sync)),
+        caller: (Interrupt<'_>, &(dyn Fn(u64, u64) + Sync)),
     ) -> Result<Result<Option<(Scanned, ScanReport)>, ScanError>> {
-        self.wait_durable(at, interrupt)?;
-        if !self.is_distributed() {
-            return self.scan_at_owner(source, job, at, (interrupt, on_progress));
+        self.wait_durable(at, caller.0)?;
+        let (reach, gather) = match self.is_distributed() {
+            true => (Reach::Servers, gather),
+            false => (Reach::Owner, Gather::All),
+        };
+        if reach == Reach::Owner
+            && let Some(cluster) = self.own_cluster()
+        {
+            check_read_point(&cluster, at)?;
+            let done = cluster.scan(source, (job, gather), at, caller);
+            // If a hand-over closed the cluster meanwhile, fall through and run the scan on the next owner.
+            if matches!(done, Ok(Ok(_)) | Err(Error::Interrupted)) || !cluster.is_closed() {
+                return done;
+            }
         }
-        let (core, table, begun) = (&self.core, source.0.id, Instant::now());
-        let parts = self.used_pages(source, at, interrupt)?;
-        let groups = groups_of(core.volume.geometry(), &parts);
-        let (shares, parts) =
-            match gather == Gather::All && core.owner_finder.member().share_queries {
-                true => core.split_among_replicas((table, parts, &groups), (job, at), interrupt)?,
-                false => (Vec::new(), parts),
-            };
-        let query = (job, gather, &shares[..]);
-        let mut done = core.scan_on_nodes(
-            (table, &parts, &groups),
-            query,
-            at,
-            (interrupt, on_progress),
-        );
-        if let Ok(Some((_, report))) = &mut done {
-            report.took_us = micros(begun.elapsed());
-        }
-        QueryError::split(done)
+        let (core, extents) = (&*self.core, self.used_pages(source, at, caller.0)?);
+        let pages = (core.volume.geometry(), &extents[..]);
+        let Some(plan) = ScanPlan::of_extents((source.0.id, at), pages, job, reach) else {
+            return Ok(Ok(None));
+        };
+        let mut gathering = Gathering::new((&plan, extents), (job, gather), self.temp_location());
+        let ask = || {
+            if reach == Reach::Owner {
+                gathering.ask(&mut OwnerLink::new(core), caller)?;
+                return gathering.finish();
+            }
+            if gather == Gather::All && core.owner_finder.member().share_queries {
+                core.gather_from_replicas(&mut gathering, caller)?;
+            }
+            core.finish_on_servers(gathering, caller)
+        };
+        QueryError::split(ask())
     }
 }

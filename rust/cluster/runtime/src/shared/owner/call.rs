@@ -18,6 +18,7 @@ use serde::de::DeserializeOwned;
 use crate::cluster::Cluster;
 use crate::cluster::status::InstanceStatus;
 use crate::shared::message::{Bytes, Call, Notice, Reply, sendable};
+use crate::shared::owner::scans::ConnectionScan;
 use crate::shared::owner::{Server, Stage, TICK};
 use crate::shared::socket::{Inbox, POLL, Socket, decode, frame_of, malformed};
 
@@ -203,7 +204,7 @@ fn read_pages(
 impl Server {
     /// Serves the calls on one connection, until it ends.
     pub(super) fn serve_calls(&self, socket: &Socket, inbox: &mut Inbox) -> io::Result<()> {
-        let mut open_rows = None;
+        let mut scan = ConnectionScan::default();
         loop {
             let done = match inbox.receive(socket, &|| self.stage() == Stage::Stopped)? {
                 Call::Pages { pages, .. } if pages.len() > PAGES_MAX => {
@@ -214,9 +215,17 @@ impl Server {
                     read_pages(&self.cluster, (&pages, at), &|| self.is_overdue())
                         .and_then(|pages| Bytes::of(&Vec::from_iter(pages.iter().map(encode))))
                 }
-                Call::Scan(call) => {
-                    self.serve_scan(socket, call, &mut open_rows)?;
+                Call::Scan(request) => {
+                    self.serve_scan(socket, request, &mut scan)?;
                     continue;
+                }
+                Call::BeginScan => {
+                    scan.begin(&self.cluster);
+                    Bytes::of(&())
+                }
+                Call::EndScan(report) => {
+                    scan.end(&report);
+                    Bytes::of(&())
                 }
                 Call::AutoValues(request) => (self.cluster)
                     .serve_auto_values(&request, &|| self.is_overdue())
