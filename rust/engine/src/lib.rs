@@ -89,6 +89,7 @@
 //! | `locks` | the lock table and deadlock detection |
 //! | `schema` | tables, indexes and constraints as definitions |
 //! | `storage` | B+trees, overflow chains, extents and MTRs |
+//! | `disk_cache` | pages that keep missing the pool, and excerpts of them, in a temporary file |
 //! | `spill` | sorted runs in temporary files |
 //! | `txn` | a transaction's snapshot, write buffer and read set; conflict detection |
 //! | `engine` | shared state, the commit lock, and the writer or replica role |
@@ -118,6 +119,7 @@ mod catalog;
 mod changes;
 mod constraint_build;
 mod ddl;
+mod disk_cache;
 mod draw;
 mod engine;
 mod error;
@@ -157,6 +159,7 @@ pub use ddl::{
     AnnotationChange, EncodedRows, PostingSorter, RowScan, SchemaChange, SortedPostings,
     UncheckedWrites,
 };
+pub use disk_cache::{CacheFile, DiskCache};
 pub use draw::{AutoValueCall, AutoValueRequest, Draw, Drawn};
 pub use engine::blocking::is_blocking_commits;
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::ops::{Bound, Range};
 use std::sync::Arc;
 
-use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, Page, prefix_end};
+use aurora_page::{InnerRef, KeyBuf, LeafRef, Lsn, Page, prefix_end, skip_if_bug};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -472,7 +472,10 @@ impl Cursor {
                     let excerpt = view.excerpt_for(stop, (&self.table, key), &mut newest)?;
                     self.ahead.excerpts_left -= 1;
                     fences.lower = excerpt.lower.or(fences.lower);
-                    fences.upper = excerpt.upper.or(fences.upper);
+                    skip_if_bug!(
+                        ExcerptEndsLeaf,
+                        fences.upper = excerpt.upper.or(fences.upper)
+                    );
                     Arc::new(excerpt.page)
                 }
                 page => page?,

@@ -159,6 +159,31 @@ impl<'a> Compaction<'a> {
     }
 }
 
+/// Runs a slice of about `share` bytes on each node of one disk. They compute equal images and merges only once.
+/// Returns the bytes that this has really cost, and whether work may be left. An error stops only its own node.
+pub fn compact_together<'s>(
+    stores: impl IntoIterator<Item = &'s NodeStore>,
+    (roots, load): (&Roots, Load),
+    share: u64,
+    on_error: impl Fn(StoreError),
+) -> (u64, bool) {
+    let shared = SharedWork::default();
+    let compaction = Compaction {
+        load,
+        shared: Some(&shared),
+        total_bytes: share,
+        ..Compaction::new(roots, share)
+    };
+    let (mut charged, mut has_more) = (0, false);
+    for store in stores {
+        match compaction.run(store, [], &on_error) {
+            Ok(bytes) => (charged, has_more) = (charged + bytes, has_more || bytes >= share),
+            Err(error) => on_error(error),
+        }
+    }
+    (charged.saturating_sub(shared.saved_bytes()), has_more)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

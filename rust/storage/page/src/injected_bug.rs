@@ -183,6 +183,16 @@ pub enum Bug {
     PatchesIgnored,
     /// Dispatch: pages count twice in a scan if two copies answer for them.
     PagesFoldedTwice,
+    /// Disk cache: an excerpt is served although its leaf has changed.
+    StaleExcerptServed,
+    /// Disk cache: any valid excerpt of the leaf is served from a slot, even one of another version.
+    OverwrittenExcerptServed,
+    /// Engine: a cursor takes the end of an excerpt for the end of its leaf.
+    ExcerptEndsLeaf,
+    /// Store: a node copies the output of another node's merge of different layers.
+    UnequalMergeFollowed,
+    /// Store: a node that has missed a step of another node's merge copies the later steps.
+    MergeStepMissed,
     /// Store: a clone omits the records that its source holds only in memory.
     ForkForgetsMemory,
     /// Store: a clone begins without the blobs that its layers refer to.
@@ -334,7 +344,7 @@ pub enum Bug {
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Bug; 129] = [
+    pub const ALL: [Bug; 134] = [
         Bug::ReadOnlyAboveVdl,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -394,6 +404,11 @@ impl Bug {
         Bug::RangeCutShort,
         Bug::PatchesIgnored,
         Bug::PagesFoldedTwice,
+        Bug::StaleExcerptServed,
+        Bug::OverwrittenExcerptServed,
+        Bug::ExcerptEndsLeaf,
+        Bug::UnequalMergeFollowed,
+        Bug::MergeStepMissed,
         Bug::ForkForgetsMemory,
         Bug::ForkWithoutBlobs,
         Bug::RangeHoleAccepted,

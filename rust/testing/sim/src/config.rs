@@ -291,11 +291,16 @@ impl Config {
     /// Draws the parameters of a database run of 60 virtual seconds.
     pub fn database(seed: u64, workload: Workload) -> Config {
         let mut rng = Rng::new(seed ^ 0xda7a);
+        let (page_sizes, cache_sizes) = match workload {
+            // An excerpt is a quarter of a page at most, and only leaves that miss the pool are cut.
+            Workload::Lookups => (&[4096, 4096, 8192], &[32 << 10, 48 << 10, 64 << 10]),
+            _ => (&[1024, 2048, 4096], &[32 << 10, 64 << 10, 1 << 20]),
+        };
         Config {
             requested: Scenario::Database(workload),
             kind: Scenario::Database(workload),
             spill_bytes: (workload == Workload::Bulk).then_some(1 << (10 + seed % 3)),
-            page_bytes: *rng.pick(&[1024, 2048, 4096]),
+            page_bytes: *rng.pick(page_sizes),
             segment_pages: *rng.pick(&[64, 64, 128]),
             segments: 1,
             // The LSN allocation limit must exceed the largest MTR, and an MTR that frees pages has a little over 2,048
@@ -304,7 +309,7 @@ impl Config {
             log_file_bytes: *rng.pick(&[256 << 10, 1 << 20]),
             flush_bytes: *rng.pick(&[16 << 10, 64 << 10, 256 << 10]),
             gossip_reply_bytes: 128 << 10,
-            cache_bytes: *rng.pick(&[32 << 10, 64 << 10, 1 << 20]),
+            cache_bytes: *rng.pick(cache_sizes),
             conflict_bytes: *rng.pick(&[512, 4 << 10, 1 << 20]),
             net: NetConfig {
                 delay_us_min: 50,
@@ -515,6 +520,11 @@ impl Config {
     /// Whether each large commit combines its changes to a leaf into one log record.
     pub(crate) fn combines_records(&self) -> bool {
         self.stages_commits() || Rng::new(self.seed ^ 0xc0b1).chance(333)
+    }
+
+    /// Whether the nodes of a machine share their merges. In the other runs, compaction also frees unused groups.
+    pub(crate) fn shares_merges(&self) -> bool {
+        Rng::new(self.seed ^ 0x3e26).chance(500)
     }
 
     /// With every third seed, new pages replace those that have been idle for a millisecond.

@@ -51,6 +51,9 @@ impl InjectedBug {
             InjectedBug::In(Bug::PagesFoldedTwice | Bug::PatchesIgnored) => {
                 Some(Scenario::Database(Workload::Scans))
             }
+            InjectedBug::In(
+                Bug::StaleExcerptServed | Bug::OverwrittenExcerptServed | Bug::ExcerptEndsLeaf,
+            ) => Some(Scenario::Database(Workload::Lookups)),
             InjectedBug::In(Bug::ForkForgetsMemory | Bug::ForkWithoutBlobs) => {
                 Some(Scenario::Branches)
             }

@@ -183,6 +183,15 @@ fn parts_of_a_query_count_once() {
     );
 }
 
+#[test]
+fn lookups_find_the_same_rows_in_excerpts() {
+    let excerpts = |report: &Report| {
+        let count = report.occurred.get(&Occurrence::ExcerptRead);
+        count.copied().unwrap_or(0)
+    };
+    databases_with(Workload::Lookups, &[("excerpts", &excerpts, 2_000)]);
+}
+
 /// Backtracks with crashes between any two steps. Clones share the source's layers, and all are deleted in random
 /// order.
 #[test]

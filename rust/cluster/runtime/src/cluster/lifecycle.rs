@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use aurora_backup::{BackupSetup, record_backup_status};
-use aurora_engine::{Engine, EngineConfig};
+use aurora_engine::{DiskCache, Engine, EngineConfig};
 use aurora_instance::instance::registry::Registry;
 use aurora_instance::instance::set::{Instances, ReplicaSpec, cache_bytes};
 use aurora_instance::instance::volume::InstanceVolume;
@@ -24,7 +24,7 @@ use aurora_volume::meta::placement::COPIES_PER_GROUP;
 use aurora_volume::options::{OpenOptions, RemoteOptions};
 use aurora_volume::remote::Remote;
 use aurora_volume::storage::abandoned_blobs::AbandonedBlobs;
-use aurora_volume::storage::disk_cache::DiskCache;
+use aurora_volume::storage::cache_file::TempCacheFile;
 use aurora_volume::storage::fetch::Fetcher;
 use aurora_volume::storage::growth::{Growth, segments_max};
 use aurora_volume::storage::site::StartupEvent;
@@ -184,12 +184,8 @@ impl Cluster {
                 clone_links::clear(&*site.disk, &home);
             }
         }
-        let disk_cache = DiskCache::new(
-            site.dir.clone(),
-            geometry.page_bytes,
-            options.disk_cache_bytes,
-        )
-        .encrypted_if(key.is_encrypted());
+        let file = TempCacheFile::new(site.dir.clone(), key.is_encrypted());
+        let disk_cache = DiskCache::new(file, geometry.page_bytes, options.disk_cache_bytes);
         let link = Arc::new(NodeLink::new(volume.clone(), remote.clone()));
         let storage = Arc::new(Storage {
             disk: site.disk,

@@ -2,9 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
-use aurora_node::policy::{Compaction, slices};
+use aurora_node::policy::{compact_together, slices};
 use aurora_proto::Volume;
-use aurora_store::{Load, SharedWork};
+use aurora_store::Load;
 
 use crate::maintenance::{Maintenance, RoundState};
 
@@ -40,24 +40,9 @@ impl Maintenance {
         loop {
             full.retain(|node| !node.reach.is_hung());
             let share = (left / full.len().max(1) as u64).min(TURN_BYTES_MAX);
-            let shared = SharedWork::default();
-            let compaction = Compaction {
-                load,
-                shared: Some(&shared),
-                total_bytes: share,
-                ..Compaction::new(&roots, share)
-            };
-            let (mut charged, mut has_more) = (0, false);
-            for node in &full {
-                let note = |error| self.storage.background.note(error);
-                match compaction.run(&node.store, [], note) {
-                    Ok(bytes) => {
-                        (charged, has_more) = (charged + bytes, has_more || bytes >= share)
-                    }
-                    Err(error) => note(error),
-                }
-            }
-            let used = charged.saturating_sub(shared.saved_bytes());
+            let stores = full.iter().map(|node| &*node.store);
+            let note = |error| self.storage.background.note(error);
+            let (used, has_more) = compact_together(stores, (&roots, load), share, note);
             self.compacted_bytes.fetch_add(used, Ordering::Relaxed);
             // The reads that sharing has saved pay for another round.
             left = left.saturating_sub(used);

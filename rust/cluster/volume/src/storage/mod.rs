@@ -2,8 +2,8 @@
 
 pub mod abandoned_blobs;
 pub mod blob_upload;
+pub mod cache_file;
 pub mod discarded;
-pub mod disk_cache;
 pub mod fault_disk;
 pub mod fetch;
 pub(crate) mod flush;

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use aurora_page::{inject_bug, mark};
 use aurora_redo::Record;
 
 use crate::compact::shared::{MergeStep, Outcome, SharedWork};
@@ -72,6 +73,7 @@ impl NodeStore {
         let (mut used, mut written, mut outcome) = (0, 0, Outcome::Continues);
         let (mut can_follow, taken) = (!steps.is_empty(), job.steps);
         for step in steps.iter().filter(|step| step.index >= taken) {
+            inject_bug!(MergeStepMissed => job.steps = step.index);
             can_follow = step.index == job.steps && self.may_drop(&step.dropped, &job.roots)?;
             if !can_follow {
                 break;
@@ -83,8 +85,12 @@ impl NodeStore {
         }
         match outcome {
             // Lead the next merge, or a leader whose disk keeps failing would hold up this node forever.
-            _ if !can_follow => background.must_lead = true,
+            _ if !can_follow => {
+                mark!("a node stops following a merge", self.identity().node);
+                background.must_lead = true;
+            }
             Outcome::Continues => {
+                mark!("a node has copied a part of a merge", self.identity().node);
                 // Nothing more arrives in this round.
                 used = used.max(budget);
                 background.job = Job::Follow(job);
@@ -94,6 +100,7 @@ impl NodeStore {
                 let replaced = job.inputs.iter().map(|input| input.layer).collect();
                 let layer = job.writer.finish(footer, meta, replaced)?;
                 self.replace(&job.inputs, Some(layer))?;
+                mark!("a node has copied a whole merge", self.identity().node);
             }
         }
         if let Some(shared) = shared {

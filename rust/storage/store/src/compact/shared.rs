@@ -13,7 +13,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, Page, PageId, seal};
+use aurora_page::{Lsn, Page, PageId, inject_bug, seal};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -111,6 +111,7 @@ impl SharedWork {
     pub(super) fn new_merge(&self, key: &MergeKey) -> Option<Arc<MergeKey>> {
         let results = self.0.lock();
         let mut first_steps = results.steps.iter().filter(|step| step.index == 0);
+        inject_bug!(UnequalMergeFollowed => return first_steps.next().map(|step| step.key.clone()));
         first_steps.find_map(|step| (*step.key == *key).then(|| step.key.clone()))
     }
 

@@ -353,7 +353,7 @@ impl Client {
         self.step(|engine| engine.table_in(txn, name)).await
     }
 
-    /// Fetches pages of one extent for a scan.
+    /// Fetches pages for a scan, and returns those of each reply that counts.
     pub async fn scan(&self, pages: Vec<PageId>, at: Lsn) -> Result<Vec<Vec<Arc<ScanPage>>>, Fail> {
         if !self.session.alive.get() {
             return Err(Fail::Gone);

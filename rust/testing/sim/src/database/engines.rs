@@ -7,6 +7,7 @@ use std::sync::Arc;
 use aurora_engine::{Engine, EngineConfig, MemorySpillStore};
 
 use crate::database::client::{Actor, Client};
+use crate::database::disk_cache::InstanceCache;
 use crate::database::engine_set::EngineSet;
 use crate::database::failover::switch_writers;
 use crate::database::session::{Granted, Response, Session, Task};
@@ -58,12 +59,20 @@ impl Simulation {
         let granted = Arc::new(Granted::default());
         engine.set_lock_waker(granted.clone());
         let epoch = writing.writer().epoch();
+        let disk_cache = (self.config.kind.workload() == Some(Workload::Lookups)).then(|| {
+            InstanceCache::new(
+                &writing.volume,
+                &writing.roster.history,
+                self.fault_rng.bits(),
+            )
+        });
         let session = Rc::new(Session {
             id,
             epoch,
             history: Arc::clone(&writing.roster.history),
             volume: writing.volume.clone(),
             engines: Rc::new(EngineSet::new(engine, config)),
+            disk_cache,
             engine_index: None,
             granted,
             skew_us: Rc::new(Cell::new(skew_us)),

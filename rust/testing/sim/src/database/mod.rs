@@ -5,6 +5,7 @@
 //! and stops engines with their instances (`engines`).
 
 pub mod client;
+pub mod disk_cache;
 pub mod engine_set;
 pub(crate) mod engines;
 pub(crate) mod failover;
@@ -307,7 +308,7 @@ impl Simulation {
             self.wake_after(delay, (task, ticket), response);
         }
         if reads {
-            self.ask_copy(ticket);
+            self.begin_read(ticket);
             self.poll_scan(ticket);
         }
         if stores {

@@ -18,6 +18,7 @@ use crate::simulation::messages::Event;
 
 /// The timeout of a read, across all copies.
 pub(crate) const READ_US_MAX: u64 = 6_000_000;
+const CACHED_READ_US: u64 = 20;
 
 /// A page read in flight.
 #[derive(Debug)]
@@ -33,8 +34,29 @@ pub(crate) struct Read {
 }
 
 impl Simulation {
+    /// Serves a read from the disk cache, or else asks a copy.
+    pub(crate) fn begin_read(&mut self, ticket: u64) {
+        let read = self
+            .database
+            .as_mut()
+            .and_then(|it| it.reads.remove(&ticket));
+        let Some(read) = read else {
+            return;
+        };
+        let Some(page) = self.cached_page(&read) else {
+            if let Some(database) = &mut self.database {
+                database.reads.insert(ticket, read);
+            }
+            return self.ask_copy(ticket);
+        };
+        match read.engine.install(read.page, page, read.at) {
+            Ok(_) => self.wake_after(CACHED_READ_US, (read.task, ticket), Response::Done),
+            Err(error) => self.fail(format!("the disk cache has a page that cannot be: {error}")),
+        }
+    }
+
     /// Requests the page from the next copy, and schedules a retry at another copy.
-    pub(crate) fn ask_copy(&mut self, ticket: u64) {
+    fn ask_copy(&mut self, ticket: u64) {
         let Some(database) = &mut self.database else {
             return;
         };
@@ -101,6 +123,7 @@ impl Simulation {
         match page {
             Ok(page) => {
                 read.copies.on_found(&mut database.router, node, true, now);
+                (read.session.disk_cache.iter()).for_each(|it| it.offer(&page, read.at));
                 let installed = read.engine.install(read.page, (*page).clone(), read.at);
                 if let Err(error) = installed {
                     return self.fail(format!("{node} sends a page that cannot be: {error}"));

@@ -15,6 +15,7 @@ use aurora_store::ScanPage;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use crate::database::disk_cache::InstanceCache;
 use crate::database::engine_set::{EngineSet, SimEngine};
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
@@ -35,6 +36,8 @@ pub struct Session {
     pub volume: Arc<SimVolume>,
     /// The production engines: a writer, and replicas.
     pub engines: Rc<EngineSet>,
+    /// The disk cache, in runs that have one.
+    pub disk_cache: Option<Arc<InstanceCache>>,
     /// The index of the engine to use. `None` means the current writer.
     pub engine_index: Option<usize>,
     /// Transactions that were granted a lock and have not been woken yet.

@@ -49,6 +49,8 @@ const EXCLUDE_ZONE_TICKS: u64 = 25;
 /// Coverage events. Runs count them, so that tests can assert that each situation is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Occurrence {
+    /// A lookup read an excerpt in place of its leaf.
+    ExcerptRead,
     /// The process of a writer was found dead.
     WriterDead,
     /// A live writer was declared dead.

@@ -373,6 +373,9 @@ impl Machine {
     /// Runs compaction and GC. Corruption is handled elsewhere.
     pub fn compact_and_collect(&mut self, manifest: &Manifest) -> Result<(), String> {
         self.host.kept = manifest.histories().cloned().map(Arc::new).collect();
+        if self.ids.len() > 1 && self.config.shares_merges() {
+            return self.compact_together(manifest);
+        }
         let has_maps = self.config.kind.workload().is_some();
         for id in Vec::from_iter(self.nodes.keys().copied()) {
             let Some((store, node)) = self.alive(id).and_then(|it| Some((it.store.clone()?, it)))

@@ -2,6 +2,7 @@
 
 pub mod blobs;
 pub mod machine;
+mod merges;
 mod observe;
 pub(crate) mod repair;
 pub(crate) mod server;

@@ -13,6 +13,7 @@ mod graph;
 mod indexes;
 mod large;
 mod load;
+mod lookups;
 mod register;
 mod replicas;
 mod ring;
@@ -69,11 +70,13 @@ pub enum Workload {
     Endpoints,
     /// Spilled transactions that change ranges of rows, with replicas and failovers.
     Bulk,
+    /// Lookups that read excerpts from a disk cache, with replicas and failovers.
+    Lookups,
 }
 
 impl Workload {
     /// All workloads.
-    pub const ALL: [Workload; 15] = [
+    pub const ALL: [Workload; 16] = [
         Workload::Ring,
         Workload::Bank,
         Workload::Append,
@@ -89,13 +92,18 @@ impl Workload {
         Workload::Followed,
         Workload::Endpoints,
         Workload::Bulk,
+        Workload::Lookups,
     ];
 
     /// Whether the workload has replicas and failovers.
     pub(crate) fn has_replicas(self) -> bool {
         matches!(
             self,
-            Workload::Replicas | Workload::Followed | Workload::Endpoints | Workload::Bulk
+            Workload::Replicas
+                | Workload::Followed
+                | Workload::Endpoints
+                | Workload::Bulk
+                | Workload::Lookups
         )
     }
 
@@ -117,6 +125,7 @@ impl Workload {
             Workload::Followed => followed::start(context),
             Workload::Endpoints => endpoints::start(context),
             Workload::Bulk => bulk::start(context),
+            Workload::Lookups => lookups::start(context),
         }
     }
 }
@@ -451,8 +460,18 @@ async fn get_for_write(
 
 /// Reads all rows of a table.
 async fn rows(client: &Client, txn: &Txn, table: &Arc<Table>) -> Result<Vec<Vec<Value>>, Fail> {
+    rows_in(client, txn, table, RangeSpec::default()).await
+}
+
+/// Reads the rows of a range.
+async fn rows_in(
+    client: &Client,
+    txn: &Txn,
+    table: &Arc<Table>,
+    range: RangeSpec,
+) -> Result<Vec<Vec<Value>>, Fail> {
     let mut cursor = client
-        .step(|engine| engine.range(txn, table, RangeSpec::default()))
+        .step(|engine| engine.range(txn, table, range.clone()))
         .await?;
     let mut all = Vec::new();
     loop {

@@ -2,12 +2,13 @@
 //!
 //! Page-level runs append to the writer directly. Database runs append through an engine.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_control::growth::GrowthWatch;
 use aurora_engine::Redo;
-use aurora_page::{Geometry, Lsn, VolumeId};
+use aurora_page::{Geometry, Lsn, PageId, VolumeId};
 use aurora_proto::{AssignedLsns, Refused, Volume, Writer};
 use aurora_redo::{History, Mtr, PgBatch, Record};
 use parking_lot::{Mutex, MutexGuard};
@@ -30,6 +31,8 @@ pub struct SimVolume {
     appended: Mutex<Vec<Appended>>,
     /// The last LSN and the commit time of every MTR, from which the checker computes replica lag.
     commits: Mutex<Vec<(Lsn, i64)>>,
+    /// The LSN of each page's last change by this writer, and the VDL at which it began.
+    changes: (Mutex<BTreeMap<PageId, Lsn>>, Lsn),
     geometry: Geometry,
     segments: AtomicU64,
     pub(crate) growth: GrowthWatch,
@@ -45,6 +48,7 @@ impl SimVolume {
         Arc::new(SimVolume {
             segments: AtomicU64::new(writer.pgs() as u64),
             growth: GrowthWatch::new(&geometry, writer.pgs() as u64),
+            changes: (Mutex::default(), writer.vdl()),
             writer: Mutex::new(writer),
             appended: Mutex::default(),
             commits: Mutex::default(),
@@ -80,6 +84,11 @@ impl SimVolume {
         let commits = self.commits.lock();
         let next = commits.partition_point(|(last, _)| *last <= lsn);
         commits.get(next).copied()
+    }
+
+    /// An upper bound on the LSN of a page's last change.
+    pub(crate) fn last_change(&self, page: PageId) -> Lsn {
+        *self.changes.0.lock().get(&page).unwrap_or(&self.changes.1)
     }
 
     /// Takes the MTRs appended since the last call.
@@ -122,6 +131,7 @@ impl Volume for SimVolume {
         }
         let pages: Vec<_> = mtr.records.iter().map(|record| record.page).collect();
         self.growth.on_written(&pages);
+        (self.changes.0.lock()).extend(pages.iter().map(|page| (*page, numbered.last)));
         self.commits.lock().push((numbered.last, time_us));
         let redo = Redo::new(numbered, writer.origin(), mtr);
         self.appended.lock().push(Appended {

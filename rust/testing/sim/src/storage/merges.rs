@@ -1,0 +1,40 @@
+//! The compaction of nodes that share a disk, and so compute equal images and merges only once.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use aurora_node::policy::compact_together;
+use aurora_proto::Manifest;
+use aurora_store::{Load, NodeStore, Roots, StoreError};
+
+use crate::env::rng::Rng;
+use crate::storage::machine::Machine;
+
+impl Machine {
+    /// Runs a few rounds. Their budget is often so small that a merge outlasts them, and a node may miss one, as when
+    /// it hangs.
+    pub(super) fn compact_together(&mut self, manifest: &Manifest) -> Result<(), String> {
+        let alive = self.nodes.values().filter(|node| node.alive());
+        let ready = alive.filter_map(|it| Some((it.store.clone()?, self.roots(it.id, manifest)?)));
+        let (stores, roots): (Vec<Arc<NodeStore>>, Vec<Roots>) = ready.unzip();
+        // As in an embedded cluster, a node that lags gets the VDL of the others.
+        let Some(roots) = roots.into_iter().max_by_key(|it| it.vdl) else {
+            return Ok(());
+        };
+        let mut rng = Rng::new(self.config.seed ^ self.disk.operations());
+        let (share, failed) = (*rng.pick(&[1 << 10, 8 << 10, 64 << 10]), RefCell::new(None));
+        let on_error = |error: StoreError| {
+            if !error.other_copy_may_have_it() {
+                failed.borrow_mut().get_or_insert(error.to_string());
+            }
+        };
+        for _ in 0..rng.between(1, 8) {
+            let present = stores.iter().map(|it| &**it).filter(|_| !rng.chance(20));
+            let (_, has_more) = compact_together(present, (&roots, Load::Light), share, on_error);
+            if !has_more || failed.borrow().is_some() {
+                break;
+            }
+        }
+        failed.into_inner().map_or(Ok(()), Err)
+    }
+}
