@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use aurora_page::injected_bug::Bug;
+
 use crate::env::net::NetConfig;
 use crate::env::rng::Rng;
-use crate::injected_bug::InjectedBug;
 use crate::script::Script;
 use crate::workloads::Workload;
 
@@ -238,7 +239,7 @@ pub struct Config {
     /// Whether data loss may exceed the fault model. The volume may then stop, but must not return wrong results.
     pub beyond: bool,
     /// The injected bug, if any.
-    pub bug: Option<InjectedBug>,
+    pub bug: Option<Bug>,
     /// The script that injects the faults, if any.
     pub script: Option<Arc<Script>>,
 }
@@ -486,7 +487,7 @@ impl Config {
             self.seed
         );
         if let Some(bug) = self.bug.filter(|_| self.bug != drawn.bug) {
-            out += &format!(" --planted {}", bug.name());
+            out += &format!(" --planted {bug:?}");
         }
         if self.faults_max != drawn.faults_max {
             out += &format!(" --faults {}", self.faults_max);
@@ -501,14 +502,9 @@ impl Config {
     }
 
     /// Injects a bug.
-    pub fn with(mut self, bug: InjectedBug) -> Config {
+    pub fn with(mut self, bug: Bug) -> Config {
         self.bug = Some(bug);
         self
-    }
-
-    /// Whether this bug is injected.
-    pub fn has(&self, bug: InjectedBug) -> bool {
-        self.bug == Some(bug)
     }
 
     /// Whether every commit that allocates an extent is staged: it writes the new extent's pages first and commits

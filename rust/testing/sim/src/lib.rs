@@ -81,7 +81,7 @@ pub mod workloads;
 pub mod writer;
 
 pub use config::{Config, Scenario};
-pub use injected_bug::InjectedBug;
+pub use injected_bug::{bug_named, scenario_for};
 pub use managed::Occurrence;
 pub use report::Report;
 pub use script::Script;

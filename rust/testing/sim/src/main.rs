@@ -8,9 +8,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Instant;
 
+use aurora_page::injected_bug::Bug;
 use aurora_sim::scale::{GROUPS_OF_128_TIB, Scale, measure};
 use aurora_sim::shrink::shrink;
-use aurora_sim::{Config, InjectedBug, Report, Scenario, Script, Simulation};
+use aurora_sim::{Config, Report, Scenario, Script, Simulation, bug_named, scenario_for};
 
 /// Uses mimalloc, which is faster than the system allocator. It is set here and not in the library, because the fuzzer
 /// links the library and has its own allocator.
@@ -38,7 +39,7 @@ struct Arguments {
     seeds: Range<u64>,
     kind: Option<Scenario>,
     script: Option<Arc<Script>>,
-    bug: Option<InjectedBug>,
+    bug: Option<Bug>,
     mutations: bool,
     scale: bool,
     beyond: bool,
@@ -67,7 +68,7 @@ impl Arguments {
                 "--seeds" => parsed.seeds = range(&value()?)?,
                 "--kind" => parsed.kind = kind(&value()?)?,
                 "--script" => parsed.script = Some(script(&value()?)?),
-                "--planted" => parsed.bug = Some(InjectedBug::named(&value()?)?),
+                "--planted" => parsed.bug = Some(bug_named(&value()?)?),
                 "--scale" => parsed.scale = true,
                 "--mutations" => parsed.mutations = true,
                 "--beyond" => parsed.beyond = true,
@@ -83,8 +84,8 @@ impl Arguments {
         Ok(parsed)
     }
 
-    fn config(&self, seed: u64, bug: Option<InjectedBug>) -> Config {
-        let only = bug.and_then(InjectedBug::only_in);
+    fn config(&self, seed: u64, bug: Option<Bug>) -> Config {
+        let only = bug.and_then(scenario_for);
         let kind = self.kind.or(only).unwrap_or_else(|| {
             let kinds: Vec<Scenario> = Scenario::all().collect();
             kinds[seed as usize % kinds.len()]
@@ -282,7 +283,7 @@ fn run_seeds(arguments: &Arguments, jobs: usize) -> bool {
 fn mutations(arguments: &Arguments, jobs: usize) -> bool {
     println!("| injected bug | seeds until caught | by |\n|---|---|---|");
     let mut all_caught = true;
-    for bug in InjectedBug::all() {
+    for bug in Bug::ALL {
         if arguments.bug.is_some_and(|only| only != bug) {
             continue;
         }
@@ -300,7 +301,7 @@ fn mutations(arguments: &Arguments, jobs: usize) -> bool {
             }
             caught.is_none()
         });
-        let name = bug.name();
+        let name = format!("{bug:?}");
         match caught {
             Some((config, what)) => {
                 let description: String = what.chars().take(90).collect();

@@ -6,157 +6,144 @@ mod common;
 use std::ops::Range;
 
 use aurora_page::injected_bug::Bug;
-use aurora_sim::InjectedBug::In;
 use aurora_sim::Scenario::*;
 use aurora_sim::Workload::*;
 use aurora_sim::shrink::shrink;
-use aurora_sim::{Config, InjectedBug, Scenario, Simulation};
+use aurora_sim::{Config, Scenario, Simulation, scenario_for};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// A bug, the kind of run that exposes it, and the checker that must catch it. The checker is the start of the
 /// failure's message: the invariant's number, or the name of a workload or of a rule that has no number.
-type Expected = (InjectedBug, Scenario, &'static str);
+type Expected = (Bug, Scenario, &'static str);
 
 /// The seeds that a search tries. A bug that needs more than about ten belongs in `scripts/bugs`.
 const SEEDS: Range<u64> = 0..1_000;
 
 const EXPECTED: &[Expected] = &[
-    (In(Bug::OlderRunWins), Database(Bulk), "bulk:"),
-    (In(Bug::ReplacedPageStaysCached), Database(Bulk), "[5]"),
-    (In(Bug::ReplicaKeepsReplacedPage), Database(Bulk), "[5]"),
-    (In(Bug::SpilledKeysNotNoted), Database(Bulk), "bulk:"),
-    (In(Bug::SpilledClaimIgnored), Database(Bulk), "bulk:"),
+    (Bug::OlderRunWins, Database(Bulk), "bulk:"),
+    (Bug::ReplacedPageStaysCached, Database(Bulk), "[5]"),
+    (Bug::ReplicaKeepsReplacedPage, Database(Bulk), "[5]"),
+    (Bug::SpilledKeysNotNoted, Database(Bulk), "bulk:"),
+    (Bug::SpilledClaimIgnored, Database(Bulk), "bulk:"),
+    (Bug::RowStreamNotRestarted, SpilledShared, "shared: [10]"),
+    (Bug::AnyNodeKnowsTheCommit, Servers, "[21]"),
+    (Bug::LateAckOfLostNode, Repair, "renewal:"),
+    (Bug::LateAckOfMovedCopy, Managed, "renewal:"),
+    (Bug::UnknownSlotReused, Shared, "shared: [10]"),
+    (Bug::ForwardedNotValidated, Shared, "shared: G2"),
+    (Bug::IdentityNotStored, Shared, "shared: [15]"),
+    (Bug::EarlierCommitCounts, Shared, "shared: [10]"),
+    (Bug::ResentWithoutAsking, Shared, "shared: [15]"),
+    (Bug::MissedCommitsIgnored, Shared, "shared: [10]"),
+    (Bug::LostLocksAssumed, Shared, "[16]"),
+    (Bug::AcknowledgedBeforePublished, Shared, "shared: G-single"),
+    (Bug::ReadPointsNotAwaited, Shared, "[19]"),
+    (Bug::AnsweredBeforeDurable, Shared, "shared: [10]"),
+    (Bug::DiscardedLsnTrusted, Shared, "shared: [15]"),
+    (Bug::ShortestWalWins, ZoneWals, "[12]"),
+    (Bug::ManifestCopyUnchecked, LostManifest, "[10]"),
+    (Bug::AuthorNotNamed, Pages, "[4]"),
+    (Bug::WriterOutlivesBranch, Branches, "[12]"),
+    (Bug::UnequalMergeFollowed, Pages, "[5]"),
+    (Bug::MergeStepMissed, Pages, "[5]"),
+    (Bug::InstallAssumed, Database(Bank), "[5]"),
+    (Bug::ZoneNeverLeft, Repair, "moves:"),
+    (Bug::ZoneLeftUnasked, Repair, "zones:"),
+    (Bug::LossUnnoticed, Repair, "renewal:"),
+    (Bug::LostStillCounts, Repair, "renewal:"),
+    (Bug::RebuiltBeforeQuorum, Repair, "[10]"),
+    (Bug::GrowsOnDemandOnly, Elastic, "growth:"),
+    (Bug::StaysNearlyFull, Elastic, "growth:"),
+    (Bug::LagIgnored, Elastic, "readers:"),
+    (Bug::ConnectionsIgnored, Elastic, "readers:"),
+    (Bug::DeadReaderTaken, Elastic, "readers:"),
+    (Bug::SessionForgets, Elastic, "endpoints:"),
+    (Bug::SilenceUnnoticed, Managed, "failover:"),
+    (Bug::TierIgnored, Service, "promotion:"),
+    (Bug::HangUnnoticed, Managed, "silence:"),
+    (Bug::ReplacedAtOnce, Managed, "moves:"),
+    (Bug::DrainIgnored, Managed, "moves:"),
+    (Bug::DebtForgotten, Managed, "repairs:"),
+    (Bug::PagesFoldedTwice, Database(Scans), "scans:"),
+    (Bug::StaleExcerptServed, Database(Lookups), "lookups:"),
+    (Bug::OverwrittenExcerptServed, Database(Lookups), "lookups:"),
+    (Bug::ExcerptEndsLeaf, Database(Lookups), "lookups:"),
+    (Bug::PatchesIgnored, Database(Scans), "scans:"),
+    (Bug::LogOnlyCopyTrimsEarly, Tails, "[10]"),
+    (Bug::LogOnlyCopyHidesTruncation, Tails, "[21]"),
+    (Bug::MembershipChangedEarly, Wide, "[10]"),
+    (Bug::AcknowledgeBeforeSync, Pages, "[8]"),
+    (Bug::QuorumOfThree, Wide, "[10]"),
+    (Bug::FenceNotPersisted, Pages, "[12]"),
+    (Bug::FenceIgnored, Database(Ring), "[10]"),
+    (Bug::HistoryIgnored, Pages, "[10]"),
+    (Bug::WindowNotSkipped, Pages, "[3]"),
+    (Bug::NoReplication, Pages, "[10]"),
+    (Bug::LostCopyNotNoticed, Database(Bank), "[14]"),
+    (Bug::CopyDiverges, Pages, "[5]"),
+    (Bug::TrimBeforeFlush, Pages, "[8]"),
+    (Bug::CommitInTwoParts, Database(Ring), "[6]"),
+    (Bug::ReadAnywhere, Database(Append), "append:"),
+    (Bug::ReferenceBeforeQuorum, Database(Load), "[10]"),
+    (Bug::ReferenceWithoutBlob, Database(Load), "[8]"),
+    (Bug::GossipWithoutBlob, Database(Load), "[8]"),
+    (Bug::PromotedBehind, Database(Replicas), "[5]"),
+    (Bug::RedoInParts, Database(Replicas), "bank:"),
+    (Bug::ManifestBeforeObjects, Backup, "[backup]"),
+    (Bug::DeletedBeforeManifest, Backup, "[backup]"),
+    (Bug::SealedWithoutFlush, Backup, "[backup]"),
+    (Bug::TornObjectAccepted, Backup, "[backup]"),
+    (Bug::InventoryUnfenced, Pages, "[10]"),
+    (Bug::ImageAboveVdl, Pages, "[15]"),
+    (Bug::PanicAtStart, Pages, "panicked:"),
+    (Bug::ReadOnlyAboveVdl, Database(Append), "append: [15]"),
+    (Bug::FirstCommitterIgnored, Database(Ring), "[6]"),
+    (Bug::ConflictNotNoted, Database(Ring), "[6]"),
+    (Bug::LockReleasedEarly, Database(Ring), "[6]"),
+    (Bug::ReadsNotChecked, Database(Append), "append: G2"),
     (
-        In(Bug::RowStreamNotRestarted),
-        SpilledShared,
-        "shared: [10]",
-    ),
-    (In(Bug::AnyNodeKnowsTheCommit), Servers, "[21]"),
-    (In(Bug::LateAckOfLostNode), Repair, "renewal:"),
-    (In(Bug::LateAckOfMovedCopy), Managed, "renewal:"),
-    (In(Bug::UnknownSlotReused), Shared, "shared: [10]"),
-    (In(Bug::ForwardedNotValidated), Shared, "shared: G2"),
-    (In(Bug::IdentityNotStored), Shared, "shared: [15]"),
-    (In(Bug::EarlierCommitCounts), Shared, "shared: [10]"),
-    (In(Bug::ResentWithoutAsking), Shared, "shared: [15]"),
-    (In(Bug::MissedCommitsIgnored), Shared, "shared: [10]"),
-    (In(Bug::LostLocksAssumed), Shared, "[16]"),
-    (
-        In(Bug::AcknowledgedBeforePublished),
-        Shared,
-        "shared: G-single",
-    ),
-    (In(Bug::ReadPointsNotAwaited), Shared, "[19]"),
-    (In(Bug::AnsweredBeforeDurable), Shared, "shared: [10]"),
-    (In(Bug::DiscardedLsnTrusted), Shared, "shared: [15]"),
-    (In(Bug::ShortestWalWins), ZoneWals, "[12]"),
-    (In(Bug::ManifestCopyUnchecked), LostManifest, "[10]"),
-    (In(Bug::AuthorNotNamed), Pages, "[4]"),
-    (In(Bug::WriterOutlivesBranch), Branches, "[12]"),
-    (In(Bug::UnequalMergeFollowed), Pages, "[5]"),
-    (In(Bug::MergeStepMissed), Pages, "[5]"),
-    (In(Bug::InstallAssumed), Database(Bank), "[5]"),
-    (In(Bug::ZoneNeverLeft), Repair, "moves:"),
-    (In(Bug::ZoneLeftUnasked), Repair, "zones:"),
-    (In(Bug::LossUnnoticed), Repair, "renewal:"),
-    (In(Bug::LostStillCounts), Repair, "renewal:"),
-    (In(Bug::RebuiltBeforeQuorum), Repair, "[10]"),
-    (In(Bug::GrowsOnDemandOnly), Elastic, "growth:"),
-    (In(Bug::StaysNearlyFull), Elastic, "growth:"),
-    (In(Bug::LagIgnored), Elastic, "readers:"),
-    (In(Bug::ConnectionsIgnored), Elastic, "readers:"),
-    (In(Bug::DeadReaderTaken), Elastic, "readers:"),
-    (In(Bug::SessionForgets), Elastic, "endpoints:"),
-    (In(Bug::SilenceUnnoticed), Managed, "failover:"),
-    (In(Bug::TierIgnored), Service, "promotion:"),
-    (In(Bug::HangUnnoticed), Managed, "silence:"),
-    (In(Bug::ReplacedAtOnce), Managed, "moves:"),
-    (In(Bug::DrainIgnored), Managed, "moves:"),
-    (In(Bug::DebtForgotten), Managed, "repairs:"),
-    (In(Bug::PagesFoldedTwice), Database(Scans), "scans:"),
-    (In(Bug::StaleExcerptServed), Database(Lookups), "lookups:"),
-    (
-        In(Bug::OverwrittenExcerptServed),
-        Database(Lookups),
-        "lookups:",
-    ),
-    (In(Bug::ExcerptEndsLeaf), Database(Lookups), "lookups:"),
-    (In(Bug::PatchesIgnored), Database(Scans), "scans:"),
-    (In(Bug::LogOnlyCopyTrimsEarly), Tails, "[10]"),
-    (In(Bug::LogOnlyCopyHidesTruncation), Tails, "[21]"),
-    (In(Bug::MembershipChangedEarly), Wide, "[10]"),
-    (In(Bug::AcknowledgeBeforeSync), Pages, "[8]"),
-    (In(Bug::QuorumOfThree), Wide, "[10]"),
-    (In(Bug::FenceNotPersisted), Pages, "[12]"),
-    (In(Bug::FenceIgnored), Database(Ring), "[10]"),
-    (In(Bug::HistoryIgnored), Pages, "[10]"),
-    (In(Bug::WindowNotSkipped), Pages, "[3]"),
-    (In(Bug::NoReplication), Pages, "[10]"),
-    (In(Bug::LostCopyNotNoticed), Database(Bank), "[14]"),
-    (In(Bug::CopyDiverges), Pages, "[5]"),
-    (In(Bug::TrimBeforeFlush), Pages, "[8]"),
-    (In(Bug::CommitInTwoParts), Database(Ring), "[6]"),
-    (In(Bug::ReadAnywhere), Database(Append), "append:"),
-    (In(Bug::ReferenceBeforeQuorum), Database(Load), "[10]"),
-    (In(Bug::ReferenceWithoutBlob), Database(Load), "[8]"),
-    (In(Bug::GossipWithoutBlob), Database(Load), "[8]"),
-    (In(Bug::PromotedBehind), Database(Replicas), "[5]"),
-    (In(Bug::RedoInParts), Database(Replicas), "bank:"),
-    (In(Bug::ManifestBeforeObjects), Backup, "[backup]"),
-    (In(Bug::DeletedBeforeManifest), Backup, "[backup]"),
-    (In(Bug::SealedWithoutFlush), Backup, "[backup]"),
-    (In(Bug::TornObjectAccepted), Backup, "[backup]"),
-    (In(Bug::InventoryUnfenced), Pages, "[10]"),
-    (In(Bug::ImageAboveVdl), Pages, "[15]"),
-    (In(Bug::PanicAtStart), Pages, "panicked:"),
-    (In(Bug::ReadOnlyAboveVdl), Database(Append), "append: [15]"),
-    (In(Bug::FirstCommitterIgnored), Database(Ring), "[6]"),
-    (In(Bug::ConflictNotNoted), Database(Ring), "[6]"),
-    (In(Bug::LockReleasedEarly), Database(Ring), "[6]"),
-    (In(Bug::ReadsNotChecked), Database(Append), "append: G2"),
-    (
-        In(Bug::ReadDependencyNotAwaited),
+        Bug::ReadDependencyNotAwaited,
         Database(Append),
         "append: G-single",
     ),
-    (In(Bug::TokenNotWritten), Database(Register), "[10]"),
-    (In(Bug::ReadPointIgnored), Database(Snapshots), "snapshots:"),
-    (In(Bug::FetchOverNewer), Database(Large), "[5]"),
-    (In(Bug::PageNotMarked), Database(Ring), "structure"),
-    (In(Bug::PageNotReleased), Database(Register), "structure"),
-    (In(Bug::SplitLosesRow), Database(Append), "append: [10]"),
-    (In(Bug::ClockTrusted), Database(Register), "clock:"),
-    (In(Bug::IndexNotMaintained), Database(Bank), "bank:"),
+    (Bug::TokenNotWritten, Database(Register), "[10]"),
+    (Bug::ReadPointIgnored, Database(Snapshots), "snapshots:"),
+    (Bug::FetchOverNewer, Database(Large), "[5]"),
+    (Bug::PageNotMarked, Database(Ring), "structure"),
+    (Bug::PageNotReleased, Database(Register), "structure"),
+    (Bug::SplitLosesRow, Database(Append), "append: [10]"),
+    (Bug::ClockTrusted, Database(Register), "clock:"),
+    (Bug::IndexNotMaintained, Database(Bank), "bank:"),
     (
-        In(Bug::BuildingIndexNotMaintained),
+        Bug::BuildingIndexNotMaintained,
         Database(Indexes),
         "indexes:",
     ),
-    (In(Bug::UniqueIgnored), Database(Indexes), "indexes:"),
-    (In(Bug::LoadLosesConcurrentCommits), Database(Load), "[10]"),
-    (In(Bug::RejoinKeepsPages), Database(Replicas), "[5]"),
-    (In(Bug::RedoNotNoted), Database(Replicas), "bank:"),
-    (In(Bug::RetiredWrites), Database(Replicas), "failover:"),
-    (In(Bug::RedoAboveVdl), Database(Replicas), "[15]"),
-    (In(Bug::DropKeepsExtents), Database(Ddl), "structure"),
-    (In(Bug::LalIgnored), Pages, "[2]"),
-    (In(Bug::SclOverGap), Pages, "[5]"),
-    (In(Bug::GcIgnoresHorizon), Pages, "[21]"),
-    (In(Bug::LayerNotSynced), Pages, "[8]"),
-    (In(Bug::BlobNotSynced), Database(Load), "[8]"),
-    (In(Bug::BlobCollectedEarly), Database(Load), "[8]"),
-    (In(Bug::RangeCutShort), Backup, "[backup]"),
-    (In(Bug::RangeHoleAccepted), Backup, "[backup]"),
-    (In(Bug::TimeResolvedOnWrongTimeline), Backup, "[backup]"),
-    (In(Bug::UploadSkipsCollectedRecords), Backup, "[backup]"),
-    (In(Bug::BranchBelowGcHorizon), Backup, "[backup]"),
-    (In(Bug::ResumedTimelineNotAnnounced), Branches, "[10]"),
-    (In(Bug::BranchTakesNext), Branches, "[3]"),
-    (In(Bug::ForkForgetsMemory), Branches, "[clone]"),
-    (In(Bug::ForkWithoutBlobs), Branches, "[clone]"),
-    (In(Bug::RetentionDropsNeededObjects), Backup, "[backup]"),
+    (Bug::UniqueIgnored, Database(Indexes), "indexes:"),
+    (Bug::LoadLosesConcurrentCommits, Database(Load), "[10]"),
+    (Bug::RejoinKeepsPages, Database(Replicas), "[5]"),
+    (Bug::RedoNotNoted, Database(Replicas), "bank:"),
+    (Bug::RetiredWrites, Database(Replicas), "failover:"),
+    (Bug::RedoAboveVdl, Database(Replicas), "[15]"),
+    (Bug::DropKeepsExtents, Database(Ddl), "structure"),
+    (Bug::LalIgnored, Pages, "[2]"),
+    (Bug::SclOverGap, Pages, "[5]"),
+    (Bug::GcIgnoresHorizon, Pages, "[21]"),
+    (Bug::LayerNotSynced, Pages, "[8]"),
+    (Bug::BlobNotSynced, Database(Load), "[8]"),
+    (Bug::BlobCollectedEarly, Database(Load), "[8]"),
+    (Bug::RangeCutShort, Backup, "[backup]"),
+    (Bug::RangeHoleAccepted, Backup, "[backup]"),
+    (Bug::TimeResolvedOnWrongTimeline, Backup, "[backup]"),
+    (Bug::UploadSkipsCollectedRecords, Backup, "[backup]"),
+    (Bug::BranchBelowGcHorizon, Backup, "[backup]"),
+    (Bug::ResumedTimelineNotAnnounced, Branches, "[10]"),
+    (Bug::BranchTakesNext, Branches, "[3]"),
+    (Bug::ForkForgetsMemory, Branches, "[clone]"),
+    (Bug::ForkWithoutBlobs, Branches, "[clone]"),
+    (Bug::RetentionDropsNeededObjects, Backup, "[backup]"),
 ];
 
 /// Asserts that each bug is caught by its checker in some run. Another checker may come first in other runs.
@@ -170,9 +157,9 @@ fn are_caught<'a>(expected: impl IntoIterator<Item = &'a Expected>) {
         });
         println!("{bug:?} in {kind:?}: seed {caught_by:?}");
         if caught_by.is_none() {
-            let (name, kind) = (bug.name(), kind.name());
+            let kind = kind.name();
             missed.push(format!(
-                "{name} in {kind}: expected {checker:?}, and last got {other:?}"
+                "{bug:?} in {kind}: expected {checker:?}, and last got {other:?}"
             ));
         }
     }
@@ -184,12 +171,15 @@ fn every_bug_has_a_checker() {
     let scripts = common::scripts("bugs");
     let scripted = scripts.iter().map(|it| it.catches.as_ref().unwrap().0);
     let checked = Vec::from_iter(EXPECTED.iter().map(|(bug, ..)| *bug).chain(scripted));
-    for bug in InjectedBug::all() {
+    for bug in Bug::ALL {
         let runs = checked.iter().filter(|of| **of == bug).count();
         assert_eq!(runs, 1, "{bug:?}");
     }
     for (bug, kind, _) in EXPECTED {
-        assert!(bug.only_in().is_none_or(|only| only == *kind), "{bug:?}");
+        assert!(
+            scenario_for(*bug).is_none_or(|only| only == *kind),
+            "{bug:?}"
+        );
     }
 }
 
@@ -215,10 +205,10 @@ fn bugs_are_caught_in_database_runs() {
 #[test]
 fn bugs_are_caught_in_managed_runs() {
     let runs = [
-        (In(Bug::LogOnlyCopyTrimsEarly), RepairTails, "[10]"),
-        (In(Bug::GossipWithoutBlob), Loading, "[21]"),
-        (In(Bug::GossipWithoutBlob), Embedded, "[8]"),
-        (In(Bug::TrimBeforeFlush), Embedded, "[8]"),
+        (Bug::LogOnlyCopyTrimsEarly, RepairTails, "[10]"),
+        (Bug::GossipWithoutBlob, Loading, "[21]"),
+        (Bug::GossipWithoutBlob, Embedded, "[8]"),
+        (Bug::TrimBeforeFlush, Embedded, "[8]"),
     ];
     are_caught(&runs);
 }
@@ -227,7 +217,7 @@ fn bugs_are_caught_in_managed_runs() {
 /// report a configuration that never ran.
 #[test]
 fn a_panicking_run_is_shrunk_and_replays() {
-    let mut configs = SEEDS.map(|seed| Config::of(seed, Pages).with(In(Bug::PanicAtStart)));
+    let mut configs = SEEDS.map(|seed| Config::of(seed, Pages).with(Bug::PanicAtStart));
     let config = configs
         .find(|config| Simulation::run(config.clone()).failure.is_some())
         .unwrap();

@@ -20,11 +20,11 @@ mod parse;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use aurora_page::injected_bug::Bug;
 use aurora_page::mark;
 use aurora_proto::NodeId;
 
 use crate::config::{Config, Scenario};
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use faults::{Fault, Target};
 
@@ -34,7 +34,7 @@ pub struct Script {
     /// Its file.
     pub path: String,
     /// The bug that it injects, and the start of the failure's message that must follow.
-    pub catches: Option<(InjectedBug, String)>,
+    pub catches: Option<(Bug, String)>,
     kind: Scenario,
     settings: Vec<(Setting, u64)>,
     steps: Vec<Step>,

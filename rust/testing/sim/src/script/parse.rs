@@ -7,7 +7,7 @@ use aurora_proto::NodeId;
 use super::faults::{CLUSTER_FAULTS, Fault, NODE_FAULTS, Target};
 use super::{Script, Setting, Step, Trigger};
 use crate::config::Scenario;
-use crate::injected_bug::InjectedBug;
+use crate::injected_bug::bug_named;
 
 /// The fields of [`Config`](crate::Config) that a script can set.
 const SETTINGS: &[(&str, Setting)] = &[
@@ -61,7 +61,7 @@ impl Script {
             }
             ("inject", _) => {
                 let (name, checker) = split_word(split_word(line).1);
-                self.catches = Some((InjectedBug::named(name)?, checker.to_owned()));
+                self.catches = Some((bug_named(name)?, checker.to_owned()));
                 return Ok(());
             }
             ("repeat", "") => {

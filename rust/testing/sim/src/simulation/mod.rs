@@ -28,7 +28,6 @@ use crate::env::queue::Queue;
 use crate::env::rng::{Draws, Rng};
 use crate::faults::manifest_loss::ManifestLoss;
 use crate::faults::transient::{End, Process};
-use crate::injected_bug::InjectedBug;
 use crate::managed::Managed;
 use crate::report::Report;
 use crate::script::Progress;
@@ -106,10 +105,7 @@ impl Simulation {
     /// Runs with the configured bug enabled. A panic is reported like any other failure, with the trace up to that
     /// point.
     fn run_caught(config: Config, trace: Trace) -> Report {
-        aurora_page::injected_bug::set(match config.bug {
-            Some(InjectedBug::In(fault)) => Some(fault),
-            _ => None,
-        });
+        aurora_page::injected_bug::set(config.bug);
         aurora_page::mark::record(config.script.is_some());
         let report = match config.kind {
             Scenario::Shared => crate::shared::run(config, trace),
