@@ -21,6 +21,9 @@ use serde::{Deserialize, Serialize};
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 
+/// The most commit times that are kept of evicted MTRs. Beyond that, neighbours share one.
+const EVICTED_TIMES_MAX: usize = 4096;
+
 /// An MTR with its LSNs.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Redo {
@@ -97,6 +100,8 @@ struct State {
     bytes: usize,
     /// MTRs up to this LSN were evicted or predate the log.
     evicted_upto: Lsn,
+    /// The last LSNs and commit times of those that a link has not passed, for its lag.
+    evicted_times: Vec<(Lsn, i64)>,
     /// The last LSN that the log knows of.
     tip: Lsn,
     /// The id of each open link, and the LSN up to which it has consumed.
@@ -124,10 +129,21 @@ impl State {
         Some(oldest)
     }
 
+    fn note_evicted(&mut self, redo: &Redo) {
+        self.evicted_upto = redo.numbered.last;
+        if self.evicted_times.len() == EVICTED_TIMES_MAX {
+            let pairs = self.evicted_times.chunks_exact(2);
+            self.evicted_times = pairs.map(|pair| (pair[1].0, pair[0].1)).collect();
+        }
+        self.evicted_times.push((self.evicted_upto, redo.time_us()));
+    }
+
     /// Removes the MTRs that every link has consumed. They are returned, to be freed outside the lock.
     fn trim(&mut self) -> Vec<Arc<Redo>> {
         let slowest = self.positions.iter().map(|(_, position)| *position).min();
-        let count = self.count_upto(slowest.unwrap_or(Lsn::MAX));
+        let slowest = slowest.unwrap_or(Lsn::MAX);
+        self.evicted_times.retain(|(last, _)| *last > slowest);
+        let count = self.count_upto(slowest);
         (0..count).filter_map(|_| self.pop()).collect()
     }
 }
@@ -162,7 +178,7 @@ impl FeedLog {
         while state.bytes > bytes_max
             && let Some(oldest) = state.pop()
         {
-            state.evicted_upto = oldest.numbered.last;
+            state.note_evicted(&oldest);
         }
     }
 
@@ -170,6 +186,7 @@ impl FeedLog {
     pub fn rebranch(&self, at: Lsn) {
         let mut state = self.state.lock();
         state.mtrs.clear();
+        state.evicted_times.clear();
         (state.bytes, state.evicted_upto, state.tip) = (0, at, at);
         state.positions.iter_mut().for_each(|link| link.1 = at);
     }
@@ -255,8 +272,11 @@ impl MemoryLink {
     pub fn lag_us(&self, readable: Lsn, vdl: Lsn, now_us: i64) -> i64 {
         let state = self.log.state.lock();
         let position = state.position_of(self.id).unwrap_or(Lsn::MAX);
-        let oldest = state.after(position.max(readable), vdl).next();
-        oldest.map_or(0, |redo| (now_us - redo.time_us()).max(0))
+        let has = position.max(readable);
+        let evicted = (state.evicted_times.iter()).find(|(last, _)| has < vdl.min(*last));
+        let kept = || state.after(has, vdl).next().map(|redo| redo.time_us());
+        let oldest_us = evicted.map(|(_, time_us)| *time_us).or_else(kept);
+        oldest_us.map_or(0, |time_us| (now_us - time_us).max(0))
     }
 }
 
@@ -370,6 +390,16 @@ mod tests {
         log.rebranch(Lsn(5));
         log.push(redo(100, 1), budget);
         assert_eq!(lasts(link.next(Lsn(100), 9)), [100]);
+    }
+
+    #[test]
+    fn the_lag_counts_the_mtrs_that_were_evicted() {
+        let log = Arc::default();
+        let link = link_at(&log, 9);
+        (10..10_000).for_each(|lsn| log.push(redo(lsn, 1), 0));
+        let lag_at = |lsn| link.lag_us(Lsn(lsn), Lsn(9_999), 10_000);
+        assert_eq!([lag_at(9), lag_at(9_990), lag_at(9_999)], [9_990, 9, 0]);
+        assert!((4_999..5_020).contains(&lag_at(5_000)));
     }
 
     proptest! {

@@ -531,7 +531,8 @@ impl<V: Volume> Engine<V> {
         let mut committing = self.committing.lock();
         if self.check_not_left().is_err() {
             // The definitions and the branch belong to another engine now.
-            return switch();
+            switch();
+            return self.feed.log.rebranch(at);
         }
         let branch = committing.branch + 1;
         self.names.write().forget_known();

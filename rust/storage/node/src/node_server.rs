@@ -34,9 +34,14 @@ pub trait NodeServer {
         group.append()
     }
 
-    /// Runs before a node writes states that count on records which only the WAL has.
+    /// Runs once a node has taken states that count on records which only the WAL has, and before it writes them.
     fn before_settling(&self) -> Result<(), Self::Error> {
         Ok(())
+    }
+
+    /// Whether a [`NodeServer::sync`] follows the writer's messages. If not, their effects are written at once.
+    fn shares_syncs(&self) -> bool {
+        true
     }
 
     /// Handles a message for one of the nodes. No garbage collection may run while that is data from a peer.
@@ -51,16 +56,14 @@ pub trait NodeServer {
     ) -> Result<Vec<Out>, Self::Error> {
         let (mut outs, mut next) = (Vec::new(), Some(message));
         while let Some(message) = next {
-            if matches!(message, ToNode::Settle { .. } | ToNode::Release { .. }) {
-                self.before_settling()?;
-            }
+            let is_skip = matches!(message, ToNode::Skip { .. });
+            let logs_now = ends_transfer(&message) || is_skip && !self.shares_syncs();
             let lock_wal = || self.lock_wal().and_then(|wal| check_wal().map(|()| wal));
-            let wal = ends_transfer(&message).then(lock_wal);
+            let wal = logs_now.then(lock_wal);
             let (wal, messages) = (wal.transpose()?, [(id, message)]);
-            let has_logged = wal.is_some();
-            outs.extend(self.deliver(wal, from, messages).map_err(HostError::from)?);
+            outs.extend(self.deliver(wal, from, messages)?);
             next = Out::take_again(&mut outs);
-            if has_logged && next.is_none() {
+            if logs_now && next.is_none() {
                 self.write_owed_states(id).map_err(HostError::from)?;
             }
         }
@@ -77,11 +80,14 @@ pub trait NodeServer {
         wal: Option<impl Sized>,
         from: Caller,
         messages: impl IntoIterator<Item = (NodeId, ToNode)>,
-    ) -> Result<Vec<Out>, LogError> {
-        let (mut outs, mut tasks) = (Vec::new(), Vec::new());
+    ) -> Result<Vec<Out>, Self::Error> {
+        let (mut outs, mut tasks, mut settles) = (Vec::new(), Vec::new(), false);
         let mut host = self.lock_host();
         for (id, message) in messages {
-            tasks.extend(host.dispatch(id, from, message, &mut outs));
+            let writes_states = matches!(message, ToNode::Settle { .. } | ToNode::Release { .. });
+            let task = host.dispatch(id, from, message, &mut outs);
+            settles |= writes_states && task.is_some();
+            tasks.extend(task);
         }
         let group = wal.as_ref().and_then(|_| host.begin_sync());
         drop(host);
@@ -90,19 +96,21 @@ pub trait NodeServer {
                 Ok(appended) => outs.extend(self.lock_host().finish_sync(group, appended)),
                 Err(error) => {
                     self.lock_host().withdraw(group);
-                    return Err(error);
+                    return Err(HostError::from(error).into());
                 }
             }
         }
         drop(wal);
+        if settles {
+            self.before_settling()?;
+        }
         outs.extend(tasks.into_iter().flat_map(|task| task()));
         Ok(outs)
     }
 
     /// Writes what was accepted to the WAL, and returns the answers that waited for it. Messages are handled meanwhile.
     fn sync(&self) -> Result<Vec<Out>, Self::Error> {
-        let synced = self.deliver(Some(self.lock_wal()?), Caller::default(), []);
-        let mut outs = synced.map_err(HostError::from)?;
+        let mut outs = self.deliver(Some(self.lock_wal()?), Caller::default(), [])?;
         let waiting = self.lock_host().nodes_holding_answers();
         for id in waiting {
             self.write_owed_states(id).map_err(HostError::from)?;
@@ -164,10 +172,7 @@ fn ends_transfer(message: &ToNode) -> bool {
         }
         message => matches!(
             message,
-            ToNode::Answer(..)
-                | ToNode::Compared { .. }
-                | ToNode::Replicate { .. }
-                | ToNode::Skip { .. }
+            ToNode::Answer(..) | ToNode::Compared { .. } | ToNode::Replicate { .. }
         ),
     }
 }

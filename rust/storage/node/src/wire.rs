@@ -17,7 +17,7 @@ use crate::message::{Caller, Reply, ToNode};
 use crate::space::DiskUsage;
 
 /// The version of the frames. Peers must have the same one.
-pub const VERSION: u32 = 12;
+pub const VERSION: u32 = 13;
 
 /// The first frame. Its encoding is the same in every version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

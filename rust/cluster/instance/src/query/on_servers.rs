@@ -58,6 +58,8 @@ pub struct ServerLink<'s> {
     routes: BTreeMap<NodeId, Route>,
     /// The results of [`Servers::locate`] so far.
     groups: BTreeMap<PgId, (NodeSet, Lsn)>,
+    /// The last change of each extent when the scan began. A later one would make a node distrust its cache for nothing.
+    changed: BTreeMap<u64, Lsn>,
     exchange: Exchange<'s, (Attempt, Instant)>,
 }
 
@@ -80,6 +82,7 @@ impl Servers<'_> {
             servers: self,
             routes: routes.iter().map(|it| (it.id(), it.clone())).collect(),
             groups: BTreeMap::new(),
+            changed: BTreeMap::new(),
             exchange: self.client.exchange(),
         }
     }
@@ -104,6 +107,12 @@ impl Servers<'_> {
 impl ServerLink<'_> {
     fn locate(&mut self, pg: PgId) -> (NodeSet, Lsn) {
         *(self.groups.entry(pg)).or_insert_with(|| (self.servers.locate)(pg))
+    }
+
+    fn changed_at(&mut self, used: &UsedPages) -> Lsn {
+        let newest = |page| self.servers.changes.newest(page);
+        let changed = || used.among(u64::MAX).map(newest).max().unwrap_or_default();
+        *self.changed.entry(used.extent).or_insert_with(changed)
     }
 
     fn groups_of(&self, pages: &Pages) -> BTreeSet<PgId> {
@@ -142,6 +151,9 @@ impl ScanLink for ServerLink<'_> {
                 ..Task::new(0..pages.count(), copies)
             }];
         };
+        for used in extents {
+            self.changed_at(used);
+        }
         let geometry = self.servers.geometry;
         let task = |units: Range<usize>| {
             let first = extents[units.start];
@@ -167,15 +179,15 @@ impl ScanLink for ServerLink<'_> {
 
     fn send(&mut self, attempt: Attempt, plan: &ScanPlan, pages: Pages) -> Result<()> {
         let state = self.required_state(plan, &pages);
-        let changed = |used: &UsedPages| {
-            let newest = |page| self.servers.changes.newest(page);
-            used.among(u64::MAX).map(newest).max().unwrap_or_default()
-        };
         let changed = match &pages {
-            Pages::Extents { extents, .. } => extents.iter().map(changed).collect(),
+            Pages::Extents { extents, .. } => {
+                extents.iter().map(|it| self.changed_at(it)).collect()
+            }
             Pages::Leaves(_) => Vec::new(),
         };
-        let plan = Some(Box::new(plan.clone()));
+        // The required state has the groups that the node may need.
+        let (groups, plan) = (Vec::new(), plan.clone());
+        let plan = Some(Box::new(ScanPlan { groups, ..plan }));
         let work = Work::Scan {
             state,
             changed,

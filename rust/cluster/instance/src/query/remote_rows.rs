@@ -21,7 +21,7 @@ pub(super) struct RemoteRows {
     plan: ScanPlan,
     pace: Mutex<Pace>,
     turn: AtomicUsize,
-    /// Set once a request is declined, or the rows have proved more costly to send than their pages.
+    /// Set once a server has declined, or the rows have proved more costly to send than their pages.
     prefers_pages: AtomicBool,
     /// The reads of the storage nodes.
     pub(super) reads: Mutex<ScanReport>,
@@ -72,7 +72,9 @@ impl RemoteRows {
             Ok(Some((_, reply))) => reply,
             Ok(None) => return Ok(None),
             Err(fault) => {
-                let is_declined = matches!(fault, ScanFault::Declined);
+                // The owner declines only a part whose rows are too large.
+                let is_declined =
+                    matches!(fault, ScanFault::Declined) && self.reach == Reach::Servers;
                 self.prefers_pages.fetch_or(is_declined, Ordering::Relaxed);
                 return fault.into_outcome();
             }

@@ -28,6 +28,11 @@ pub trait Site {
 
     /// The source of leaves, and the most bytes of rows that a reply can hold. `None` if it has no leaves.
     fn leaves(&self) -> Option<(&dyn Leaves, usize)>;
+
+    /// Whether a reply has the rows of all leaves that were asked for. Otherwise it ends with the first batch.
+    fn finishes_parts(&self) -> bool {
+        false
+    }
 }
 
 /// A decoded [`ScanPlan`], which may serve many requests.
@@ -95,7 +100,7 @@ impl OpenScan {
         })
     }
 
-    /// Reads one batch of rows, plus the rest of the leaf in which the batch ends.
+    /// Reads all leaves, or one batch of rows plus the rest of the leaf in which it ends.
     fn rows(
         &self,
         site: &dyn Site,
@@ -122,6 +127,10 @@ impl OpenScan {
             reply.report.bytes_scanned += made.bytes_scanned;
             if reply.batches.iter().map(WireBatch::bytes).sum::<usize>() > bytes_max {
                 return Err(ScanFault::Declined);
+            }
+            if site.finishes_parts() {
+                next = made.rest;
+                continue;
             }
             reply.units -= made.rest.as_ref().map_or(0, |rest| rest.leaves.len());
             next = made.rest.and_then(Part::into_open_leaf);

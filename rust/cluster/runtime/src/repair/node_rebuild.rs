@@ -191,6 +191,12 @@ impl Repair {
             true => lost.contains(id).then_some(Duration::MAX),
             false => self.rebuilds.0.lock().get(&id)?.absence(Instant::now()),
         };
+        // A look at a lost node's disk may hang, so it waits until that node is due.
+        let rebuild_after = self.storage.options.rebuild_after;
+        let due: NodeSet = (lost.iter().filter(|id| absence(*id) >= Some(rebuild_after))).collect();
+        if due.is_empty() {
+            return Ok(());
+        }
         let site = self.storage.site();
         // The lock is held to the end, so that the volume cannot grow and the manifest cannot change.
         let mut meta = self.storage.meta.lock();
@@ -199,9 +205,11 @@ impl Repair {
             return Ok(());
         }
         let living = self.storage.live_nodes();
-        let fleet = Fleet::in_process(&manifest, |info| match absence(info.id) {
-            _ if !lost.contains(info.id) => Occupant::Node(info.incarnation),
-            Some(_) if self.may_rebuild(&site, &manifest, info, &living) => Occupant::Nothing,
+        let fleet = Fleet::in_process(&manifest, |info| match info.id {
+            id if !lost.contains(id) => Occupant::Node(info.incarnation),
+            id if due.contains(id) && self.may_rebuild(&site, &manifest, info, &living) => {
+                Occupant::Nothing
+            }
             _ => Occupant::Unknown,
         });
         let replacer = Replacer {
@@ -209,7 +217,7 @@ impl Repair {
             manifest: &manifest,
             roster: &Roster::new(manifest.clone()),
             absence: &absence,
-            rebuild_after: self.storage.options.rebuild_after,
+            rebuild_after,
             replace_after: Duration::MAX,
         };
         let changes = replacer.changes(|| self.volume.lock_writer(), 0);

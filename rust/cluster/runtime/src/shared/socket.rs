@@ -33,7 +33,7 @@ use serde::de::DeserializeOwned;
 const SOCKET_FILE: &str = "owner.sock";
 /// `AURS`, and the protocol version. Raise the version with every change of a message, or of the rules that index
 /// keys depend on.
-const GREETING: [u8; 8] = *b"AURS\x14\0\0\0";
+const GREETING: [u8; 8] = *b"AURS\x15\0\0\0";
 const READ_BYTES: usize = 16 << 10;
 /// The size of the write buffer, which combines the small pieces of a message into one send.
 const WRITE_BYTES: usize = 32 << 10;

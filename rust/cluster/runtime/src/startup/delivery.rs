@@ -113,7 +113,7 @@ impl Delivery {
         let begun = (!entries.is_empty()).then(|| device.append_entries(entries));
         // Run this even if the append failed, so that the in-memory copies drop the records that the epoch truncates.
         let outs = device.deliver(Some(device.io.lock()), Caller::default(), sends);
-        let mut outs = begun.transpose().and(outs)?;
+        let mut outs = begun.transpose().map_err(Error::from).and(outs)?;
         let on_device = |node: &&Arc<Node>| device.nodes().contains(node.id()) && !node.is_lost();
         for node in self.nodes.iter().filter(on_device) {
             match device.write_owed_states(node.id()) {

@@ -143,7 +143,7 @@ impl LocalRecovery {
             };
             match step {
                 Step::Survey => {}
-                Step::Claim { manifest, .. } => self.claim(*manifest, wal)?,
+                Step::Claim { manifest, loss } => self.claim(*manifest, loss.is_some(), wal)?,
                 Step::Wait if !out.requests.is_empty() => self.create_nodes(out.requests),
                 Step::Route(_) => self.make_devices()?,
                 Step::Wait if recovery.plan().is_some() => {
@@ -165,8 +165,20 @@ impl LocalRecovery {
     }
 
     /// Writes the manifest of the next epoch. A rejected open has changed no file before this.
-    fn claim(&mut self, mut recovering: Manifest, wal: Option<WalMode>) -> Result<()> {
+    fn claim(
+        &mut self,
+        mut recovering: Manifest,
+        is_salvage: bool,
+        wal: Option<WalMode>,
+    ) -> Result<()> {
         check_pages(&self.found, &self.nodes.nodes)?;
+        // The review may have taken a node out of the read quorum that the survey found.
+        if is_salvage && !std::mem::replace(&mut self.consent.too_few_copies, true) {
+            note_salvage(
+                &mut self.site,
+                &too_few(&self.found, ids(&self.nodes.nodes)),
+            );
+        }
         for location in self.meta.replicas_missing(&self.found) {
             let fault = "its copy of the manifest was missing or damaged";
             self.site.note("manifest repaired", &location, fault);
@@ -267,7 +279,7 @@ impl LocalRecovery {
             Refusal::NoQuorum(_, Remedy::Salvage) if !self.consent.too_few_copies => too_few,
             Refusal::NoQuorum(..) => return self.open_for_reading(too_few.to_string()),
             Refusal::Log(error @ RecoveryError::MissingCommit { .. }) => {
-                // If the directory ends before its last close, that says more.
+                // If the directory ends before its last close, this names that cause.
                 self.plan_for_reading()?;
                 missing_commit(&error)
             }
@@ -287,6 +299,16 @@ impl LocalRecovery {
         let plan = dry_run(&recovering, &intact, self.consent.too_few_copies)
             .map_err(|error| refused(&self.found, ids(&intact), error))?;
         (self.consent).check_closed(&mut self.site, &self.found, plan.vdl())?;
+        if let Some(lsn) = plan
+            .missing_commit()
+            .filter(|_| !self.consent.fewer_commits)
+        {
+            let missing = plan.possibly_ahead();
+            return Err(missing_commit(&RecoveryError::MissingCommit {
+                lsn,
+                missing,
+            }));
+        }
         Ok(plan)
     }
 

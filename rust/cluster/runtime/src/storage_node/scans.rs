@@ -123,6 +123,11 @@ struct StoredPages<'v> {
 }
 
 impl Site for StoredPages<'_> {
+    /// The rest of a part would cost another round trip, and go to another copy.
+    fn finishes_parts(&self) -> bool {
+        true
+    }
+
     fn fold(
         &self,
         job: &Arc<Job>,

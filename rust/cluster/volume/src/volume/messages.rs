@@ -26,6 +26,10 @@ impl NodeServer for Device {
         self.append_entries(&group.entries)
     }
 
+    fn shares_syncs(&self) -> bool {
+        false
+    }
+
     fn before_settling(&self) -> Result<()> {
         self.io_unless_stalled().map(drop)
     }

@@ -318,10 +318,11 @@ impl ClusterVolume {
             self.settled
                 .fetch_max(history.first_new_lsn().prev().0, Ordering::AcqRel);
             self.changes.mark_all(writer.vdl());
-            *self.history.write() = history;
-            self.vdl.store(writer.vdl().0, Ordering::Release);
+            // Whoever sees the new timeline and then opens a link of the feed must get its tip.
             self.numbered
                 .store(writer.last_assigned_lsn().0, Ordering::Release);
+            *self.history.write() = history;
+            self.vdl.store(writer.vdl().0, Ordering::Release);
             self.epoch.store(writer.epoch(), Ordering::Release);
         }
         self.wake_committers();

@@ -121,8 +121,9 @@ impl Serving<'_> {
     /// writer down.
     pub(super) fn sync_or_stop(&self) -> Vec<Out> {
         let synced = self.sync().and_then(|outs| {
-            let (_wal, mut host) = (self.lock_wal()?, self.lock_host());
-            if host.unflushed_bytes() >= self.0.directory.sizes.flush_bytes {
+            let is_due = self.lock_host().unflushed_bytes() >= self.0.directory.sizes.flush_bytes;
+            if is_due {
+                let (_wal, mut host) = (self.lock_wal()?, self.lock_host());
                 host.flush()?;
             }
             Ok(outs)

@@ -10,6 +10,7 @@
 
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -78,7 +79,9 @@ impl ScanLink for ReplicaLink<'_, '_> {
         let name = &self.names[usize::from(attempt.node.0)];
         let (sender, own) = (self.sender.clone(), attempt.clone());
         let ask = move || {
-            let reply = core.ask_replica(name, request, &|| is_dropped.load(Ordering::Acquire));
+            let ask = || core.ask_replica(name, request, &|| is_dropped.load(Ordering::Acquire));
+            // The scan waits for an answer, also after a panic.
+            let reply = catch_unwind(AssertUnwindSafe(ask)).ok().flatten();
             // The send fails only if the link is dropped.
             let _ = sender.send((own, reply.ok_or(ScanFault::Unavailable)));
         };
