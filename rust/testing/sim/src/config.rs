@@ -294,7 +294,7 @@ impl Config {
         let mut rng = Rng::new(seed ^ 0xda7a);
         let (page_sizes, cache_sizes) = match workload {
             // An excerpt is a quarter of a page at most, and only leaves that miss the pool are cut.
-            Workload::Lookups => (&[4096, 4096, 8192], &[32 << 10, 48 << 10, 64 << 10]),
+            Workload::Lookups => (&[4096; 3], &[32 << 10; 3]),
             _ => (&[1024, 2048, 4096], &[32 << 10, 64 << 10, 1 << 20]),
         };
         Config {

@@ -1,7 +1,6 @@
 //! The production disk cache of an instance, on a file that fails, loses writes and returns corrupt bytes.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_engine::{CacheFile, DiskCache, Excerpt, ExcerptSource};
 use aurora_page::{Lsn, Page, PageId, canonical};
@@ -12,6 +11,7 @@ use parking_lot::Mutex;
 use crate::check::model::Content;
 use crate::database::reads::Read;
 use crate::env::rng::Rng;
+use crate::managed::Occurrence;
 use crate::simulation::Simulation;
 use crate::writer::volume::SimVolume;
 
@@ -34,8 +34,10 @@ impl CacheFile for FaultyFile {
     fn write(&self, offset: u64, pieces: Vec<Box<[u8]>>) -> bool {
         let (mut bytes, mut new, start) = (self.bytes.lock(), pieces.concat(), offset as usize);
         // A reader sees the same as after a lost or torn write, if it races with another thread's write.
-        if self.chance(100) {
-            new.truncate(self.rng.lock().index(new.len()));
+        if self.chance(200) {
+            let mut rng = self.rng.lock();
+            let torn_at = rng.index(new.len());
+            new.truncate(*rng.pick(&[0, torn_at]));
         }
         let end = bytes.len().max(start + new.len());
         bytes.resize(end, 0);
@@ -76,14 +78,15 @@ pub struct InstanceCache {
     cache: DiskCache<FaultyFile>,
     volume: Arc<SimVolume>,
     history: Arc<History>,
-    excerpts_read: AtomicU64,
+    /// The leaf, the read point and the version of each excerpt that was read, until they are checked.
+    unchecked: Mutex<Vec<(PageId, Lsn, Lsn)>>,
 }
 
 impl InstanceCache {
     /// Creates an empty cache. A small one is soon full, and then gives its excerpts' slots to pages.
     pub(crate) fn new(volume: &Arc<SimVolume>, history: &Arc<History>, seed: u64) -> Arc<Self> {
         let (mut rng, page_bytes) = (Rng::new(seed), volume.geometry().page_bytes);
-        let bytes_max = *rng.pick(&[24, 64, 1024, 1024]) * page_bytes as u64;
+        let bytes_max = *rng.pick(&[100, 400, 2000, 2000]) * page_bytes as u64;
         let file = FaultyFile {
             bytes: Mutex::default(),
             rng: Mutex::new(rng),
@@ -92,7 +95,7 @@ impl InstanceCache {
             cache: DiskCache::new(file, page_bytes, bytes_max),
             volume: volume.clone(),
             history: history.clone(),
-            excerpts_read: AtomicU64::new(0),
+            unchecked: Mutex::default(),
         })
     }
 
@@ -104,18 +107,13 @@ impl InstanceCache {
             self.cache.offer(page, (at, &self.history), true);
         }
     }
-
-    /// The number of excerpts that lookups have read since the last call.
-    pub(crate) fn take_excerpts_read(&self) -> u64 {
-        self.excerpts_read.swap(0, Ordering::Relaxed)
-    }
 }
 
 impl ExcerptSource for InstanceCache {
     fn excerpt(&self, leaf: PageId, at: Lsn, key: &[u8]) -> Option<Excerpt> {
         let lsns = (at, self.volume.last_change(leaf));
         let excerpt = self.cache.excerpt((leaf, key), lsns, &self.history)?;
-        self.excerpts_read.fetch_add(1, Ordering::Relaxed);
+        self.unchecked.lock().push((leaf, at, excerpt.page.lsn()));
         Some(excerpt)
     }
 }
@@ -126,6 +124,7 @@ impl Simulation {
         let (it, id, at) = (read.session.disk_cache.as_ref()?, read.page, read.at);
         // Engines start in many places, and none needs the source before its first miss.
         read.engine.set_excerpt_source(it.clone());
+        self.check_excerpts(it);
         let lsns = (at, it.volume.last_change(id));
         let page = it.cache.current(id, lsns, &it.history).ok()?;
         let (lsn, content) = self.model.content(id, at, &it.history);
@@ -135,5 +134,20 @@ impl Simulation {
             ));
         }
         Some(page)
+    }
+
+    /// Checks that each excerpt was of the right version, even if the lookup wanted none of the rows that differ.
+    fn check_excerpts(&mut self, cache: &InstanceCache) {
+        for (leaf, at, got) in std::mem::take(&mut *cache.unchecked.lock()) {
+            self.count(Occurrence::ExcerptRead);
+            let newest = self
+                .model
+                .newest_change(leaf, Lsn(at.0 + 1), &cache.history);
+            if got != newest {
+                self.fail(format!(
+                    "[5] an excerpt of page {leaf} at {at} is of version {got}, and the page's newest change is {newest}"
+                ));
+            }
+        }
     }
 }

@@ -22,14 +22,18 @@ impl Machine {
             return Ok(());
         };
         let mut rng = Rng::new(self.config.seed ^ self.disk.operations());
-        let (share, failed) = (*rng.pick(&[1 << 10, 8 << 10, 64 << 10]), RefCell::new(None));
+        let (share, failed) = (*rng.pick(&[1 << 10, 8 << 10, 32 << 10]), RefCell::new(None));
+        let absence = *rng.pick(&[0, 200]);
         let on_error = |error: StoreError| {
             if !error.other_copy_may_have_it() {
                 failed.borrow_mut().get_or_insert(error.to_string());
             }
         };
-        for _ in 0..rng.between(1, 8) {
-            let present = stores.iter().map(|it| &**it).filter(|_| !rng.chance(20));
+        for _ in 0..rng.between(1, 16) {
+            let present = stores
+                .iter()
+                .map(|it| &**it)
+                .filter(|_| !rng.chance(absence));
             let (_, has_more) = compact_together(present, (&roots, Load::Light), share, on_error);
             if !has_more || failed.borrow().is_some() {
                 break;

@@ -14,30 +14,33 @@ use super::{
 };
 use crate::database::client::Client;
 use crate::database::session::{ClientContext, Fail, Task};
-use crate::managed::Occurrence;
 
-const ROWS: u64 = 400;
-const LOOKUPS: usize = 24;
+/// The rows fill about twice as many leaves as the smallest buffer pool holds.
+const ROWS: u64 = 1800;
+const LOOKUPS: usize = 150;
 
 pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
     let work = async |client: &Client| match client.number {
-        1 => allow_read_only(write(client).await),
+        1 | 2 => allow_read_only(write(client).await),
         _ => check(&client.on_random_engine()).await,
     };
     let mut tasks = vec![first(context, setup, check)];
-    tasks.extend(clients(context, 1..=3, "lookups", work));
+    tasks.extend(clients(context, 1..=4, "lookups", work));
     tasks
 }
 
 fn body(id: i64, seed: i64) -> Vec<u8> {
-    vec![(id ^ seed) as u8; 100 + (seed % 100) as usize]
+    vec![(id ^ seed) as u8; 200 + (seed % 100) as usize]
 }
 
 async fn setup(client: &Client) -> Result<(), Fail> {
     let columns = [("seed", DataType::Int64), ("body", DataType::Bytes)];
     let items = make_table(client, "items", &columns).await?;
     let row = |id| seeded_row(id, id, body);
-    populate(client, &items, (0..ROWS as i64).map(row)).await
+    for from in (0..ROWS as i64).step_by(300) {
+        populate(client, &items, (from..from + 300).map(row)).await?;
+    }
+    Ok(())
 }
 
 /// Changes adjacent rows, so that most leaves stay as they are for long enough to be cut.
@@ -59,17 +62,16 @@ async fn check(client: &Client) -> Result<(), Fail> {
     let (items, mut found) = (table(client, &txn, "items").await?, Vec::new());
     for _ in 0..LOOKUPS {
         found.push(look_up(client, &txn, &items).await?);
-        client.pause(0, 20_000).await;
+        client.pause(0, 6_000).await;
     }
-    let excerpts = (client.session.disk_cache.as_ref()).map_or(0, |it| it.take_excerpts_read());
-    (0..excerpts).for_each(|_| client.count(Occurrence::ExcerptRead));
     let all = rows(client, &txn, &items).await?;
     for (wanted, got) in found {
-        let expected = all.iter().filter(|row| match &wanted {
-            Wanted::Ids(ids) => ids.contains(&int(row, 0)),
-            Wanted::From(id, _) => int(row, 0) >= *id,
-        });
-        let expected = Vec::from_iter(expected.take(wanted.limit()).cloned());
+        let from = |id: i64| &all[all.partition_point(|row| int(row, 0) < id)..];
+        let row_of = |id: &i64| from(*id).first().filter(|row| int(row, 0) == *id);
+        let expected: Vec<Vec<Value>> = match &wanted {
+            Wanted::Ids(ids) => ids.iter().filter_map(row_of).cloned().collect(),
+            Wanted::From(id, limit) => from(*id).iter().take(*limit).cloned().collect(),
+        };
         if got != expected {
             let versions = |rows: &[Vec<Value>]| {
                 Vec::from_iter(rows.iter().map(|row| (int(row, 0), int(row, 1))))
@@ -89,15 +91,6 @@ enum Wanted {
     Ids(Vec<i64>),
     /// So many rows from this id on.
     From(i64, usize),
-}
-
-impl Wanted {
-    fn limit(&self) -> usize {
-        match self {
-            Wanted::Ids(ids) => ids.len(),
-            Wanted::From(_, limit) => *limit,
-        }
-    }
 }
 
 /// Makes a random lookup of one row, of several, or of a short range.
