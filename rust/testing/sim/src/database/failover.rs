@@ -82,6 +82,12 @@ pub(crate) async fn fail_over(
             break durable.or(Err(None));
         }
     };
+    let newest = client.session.volume.last_assigned_lsn();
+    if newest > succession.last_assigned_lsn() {
+        return Err(format!(
+            "{old:?} has written up to {newest} after it retired"
+        ));
+    }
     let finished = succession.finish(engines, durable, |target, fate| {
         client.note(format_args!("{target:?} replaces {old:?}: {fate:?}"));
         engines.set_writer(engines.engine_index(&target));
