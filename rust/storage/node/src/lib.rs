@@ -28,13 +28,13 @@
 //! | `replay` | restoring its copies after a restart |
 //! | `suspicion` | whether it holds commits that a recovery has missed |
 //! | `host` | one WAL and the nodes that write to it; handles the messages |
+//! | `node_server` | a host that several threads may call at once |
 //! | `corruption` | the scrub, and the repair of corrupt data from peers |
 //! | `space` | measuring disk space and history |
 //! | `refill_limit` | the rate at which a storage server refills its copies |
 //! | `wire` | the frames of a connection, with those that manage a storage server |
 //! | `testimony` | what a node tells when the manifest is lost |
 //! | `directory` | the files of a storage server |
-//! | `node_server` | a host that several threads may call at once |
 //! | `storage_server` | a storage server without its sockets, threads and clock |
 
 #![forbid(unsafe_code)]
