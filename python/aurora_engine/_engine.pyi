@@ -55,6 +55,7 @@ __all__ = [
     "MetadataServer",
     "MySqlApplier",
     "MySqlQuery",
+    "ReadSession",
     "Ready",
     "Retry",
     "RowChanges",

@@ -18,7 +18,8 @@ def in_flags(error: Exception, command: argparse.ArgumentParser) -> str:
     """Returns an error's message, with the command's flag for each argument that has one."""
     if not isinstance(error, AuroraError):
         return str(error)
-    flags, message, option = _flags_of(command), error.args[0], error.details.get("option")
+    flags, option = _flags_of(command), error.details.get("option")
+    message: str = error.args[0]
     if isinstance(message, Wording):
         message = message.with_flags(flags)
     elif isinstance(error, BackupFailed) or option == "writers":
