@@ -223,7 +223,8 @@ impl Instance {
         if let Err(step) = self.write_manifest(meta, &opened) {
             return step;
         }
-        let mut writing = Writing::new(start, opened);
+        // The stored manifest names its author, and the nodes must get the same one.
+        let mut writing = Writing::new(start, Manifest::clone(&meta.0.latest()));
         if !self.watch.fleet.is_in_process {
             writing.roster = Roster::of_servers(writing.roster.manifest);
         }
