@@ -325,15 +325,6 @@ impl ClusterVolume {
         self.writer.lock().recipients(pg)
     }
 
-    /// The voting nodes of a group that store pages.
-    pub fn full_nodes_of(&self, pg: PgId) -> NodeSet {
-        let writer = self.writer.lock();
-        let membership = writer.membership(pg);
-        let voting =
-            membership.map_or(NodeSet::EMPTY, |m| m.nodes().difference(m.excluded_nodes()));
-        voting.difference(self.tails())
-    }
-
     /// Notifies each node's store of the groups that it does not hold. A store does not know this after an open.
     pub fn leave_groups(&self, manifest: &Manifest) {
         let groups = || (0..).map(PgId).zip(&manifest.pgs);
