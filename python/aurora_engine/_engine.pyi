@@ -2081,6 +2081,12 @@ class Listener:
         """Accepts connections from a duplicate of a listening socket."""
     def adopt(self, fd: int, *, is_mysql: bool, client: tuple[str, int] | None = None) -> None:
         """Serves a duplicate of an accepted socket. ``client`` is the browser for which the console connects."""
+    def switch_to(self, handle: Cluster) -> None:
+        """Serves new connections from another handle of the same cluster. The others stay on theirs."""
+    def uses_previous_handle(self) -> bool:
+        """Whether a connection still uses the handle from before ``switch_to``."""
+    def is_idle(self) -> bool:
+        """Whether it has no connection, not even one that is logging in."""
     def next_event(self) -> tuple[str, int, str] | None:
         """Waits for ``("log", level, message)`` or ``("cancel", process id, secret)``. ``None`` after the stop."""
     def set_tls(self, tls: tuple[bytes, bytes]) -> None:

@@ -110,9 +110,12 @@ def test_the_first_server_takes_writes_while_a_second_one_is_the_writer(cluster_
             port = urlsplit(first.announced["mysql_url"]).port
             with pymysql.connect(host="127.0.0.1", port=port, user="admin", database="aurora") as connection:
                 assert connection.query("DELETE FROM notes") == 2
-            second.stop(signal.SIGKILL)
-            assert eventually(lambda: "is now the writer" in first.log)
-            assert eventually(lambda: writes(first), every_s=0.1)
+            with connect(first.url) as kept:
+                second.stop(signal.SIGKILL)
+                assert eventually(lambda: "is now the writer" in first.log)
+                assert writes(first)
+                # A connection from before the promotion stays open, and still writes.
+                assert kept.execute("UPDATE notes SET id = id").rowcount == len(keys)
             with au.open(cluster_dir, shared=True) as db:
                 assert db.sql("SELECT id FROM notes ORDER BY id").to_list() == [(key,) for key in keys]
                 # Only this handle is left of the workers.

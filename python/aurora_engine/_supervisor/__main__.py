@@ -40,7 +40,7 @@ class _Member:
         self._channel.send("cancel", process_id, secret)
 
     def run(self, instance: InstanceOptions) -> None:
-        """Returns when the channel ends."""
+        """Returns when the channel ends, or when it is asked to leave and has no clients."""
         self.role_changed(is_writer=self.service.is_writer)
         for message, attached in iter(self._channel.receive, None):
             match message:
@@ -48,6 +48,8 @@ class _Member:
                     self._adopt(attached, needs_writer=needs_writer, is_mysql=is_mysql)
                 case ["cancel", process_id, secret]:
                     self.service.cancel(process_id, secret)
+                case ["leave"] if self.service.is_idle:
+                    return
                 case ["reload"]:
                     request_reload()
                 case ["ping"]:

@@ -82,10 +82,9 @@ class Child:
         return Instance(name, self.role or "down", lambda peer: self.channel.send("console", attached=peer))
 
     def leave(self) -> None:
-        """Asks the process to exit. A second signal would interrupt that."""
-        if not self.is_leaving:
-            self.is_leaving = True
-            self.process.terminate()
+        """Asks the process to exit if its clients have left. It gets no new ones."""
+        self.is_leaving = True
+        self.channel.send("leave")
 
     def wait_or_kill(self, seconds: float) -> None:
         """Waits for the process to exit, and kills it if it does not."""

@@ -61,7 +61,7 @@ class Service:
     at the start of a failover, but refuses writes only at its end.
 
     With ``open_relay``, the clients of a replica can still write. It serves them from a handle that this function
-    opens, and that passes their commits on to the writer.
+    opens, and that passes their commits on to the writer. After a promotion, that handle stays until they have left.
     """
 
     def __init__(
@@ -101,6 +101,11 @@ class Service:
     def role(self) -> str:
         """``writer`` or ``replica``."""
         return "writer" if self.is_writer else "replica"
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether it has no connection."""
+        return self._listener.is_idle()
 
     def adopt(self, connection: int, *, needs_writer: bool, is_mysql: bool, answer: Callable[[bool], None]) -> None:
         """Serves an accepted socket if the instance has the role for it. It calls ``answer`` before it reads."""
@@ -182,6 +187,8 @@ class Service:
                         self._stop_listener()
                         self._relay = relay
                         self._start_listener()
+                    if self.is_writer and not self._listener.uses_previous_handle():
+                        self._close_relay()
                 if self._relay_fault is not None:
                     self._stopped.wait(_PROBE_PAUSE_S)
                 elif not self._cluster._rest_while_role_is_stable(_ROLE_REST_S):  # noqa: SLF001 - made for the server
@@ -222,12 +229,14 @@ class Service:
         self._listener.set_refusal(None)
         if self._peers is not None:
             self._peers.role_changed(is_writer=is_writer)
-        if not is_writer or self._relay is not None:
-            self._stop_listener()
-            self._relay = self._try_relay()
-            self._start_listener()
-        if not is_writer:
-            _log.info("%s serves as a replica", self.name)
+        if is_writer:
+            if self._relay is not None:
+                self._listener.switch_to(self._cluster)
+            return
+        self._stop_listener()
+        self._relay = self._try_relay()
+        self._start_listener()
+        _log.info("%s serves as a replica", self.name)
 
     def _try_relay(self) -> ClusterCore | None:
         """Opens the handle that relays writes, if one is needed. A failure is kept, for another attempt."""
@@ -264,6 +273,9 @@ class Service:
     def _stop_listener(self) -> None:
         self._listener.stop()
         self._events.join()
+        self._close_relay()
+
+    def _close_relay(self) -> None:
         if self._relay is not None:
             relay, self._relay = self._relay, None
             relay.close()

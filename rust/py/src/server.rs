@@ -100,6 +100,21 @@ impl Listener {
         duplicate(py, fd).map(|fd| self.0.adopt(fd.into(), protocol(is_mysql), client))
     }
 
+    /// Serves new connections from another handle of the same cluster. The others stay on theirs.
+    fn switch_to(&self, handle: &Bound<'_, Cluster>) {
+        self.0.switch_to(handle.get().db.sql.clone());
+    }
+
+    /// Whether a connection still uses the handle from before `switch_to`.
+    fn uses_previous_handle(&self) -> bool {
+        self.0.uses_previous_handle()
+    }
+
+    /// Whether it has no connection, not even one that is logging in.
+    fn is_idle(&self) -> bool {
+        self.0.is_idle()
+    }
+
     /// Waits for ("log", level, message) or ("cancel", process id, secret). None after the stop.
     fn next_event(&self, py: Python<'_>) -> Option<(&'static str, i32, String)> {
         protect_thread();

@@ -4,7 +4,7 @@ use aurora_datum::{Error, SqlState};
 use aurora_session::{Actor, Record};
 
 use crate::peer::Peer;
-use crate::shared::Shared;
+use crate::shared::Backend;
 
 impl<O> Peer<O> {
     /// Notes whom the client claims to be. A connection that never says so is no login.
@@ -35,8 +35,8 @@ fn reason(error: &Error) -> &'static str {
 }
 
 /// Records the end of a login.
-pub(crate) fn record_login<O>(server: &Shared, peer: &Peer<O>, error: Option<&Error>) {
-    let db = server.database.cluster();
+pub(crate) fn record_login<O>(backend: &Backend, peer: &Peer<O>, error: Option<&Error>) {
+    let db = backend.database.cluster();
     let Some(actor) = peer.claimed.take().filter(|_| db.audit_log().is_some()) else {
         return;
     };

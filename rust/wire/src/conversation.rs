@@ -11,7 +11,7 @@ use aurora_sql::Session;
 
 use crate::audit::record_login;
 use crate::peer::Peer;
-use crate::shared::{Level, Place, Shared, count};
+use crate::shared::{Backend, Level, Place, Shared, count};
 use crate::socket::Socket;
 use crate::workers::{Duty, Pause, Task};
 
@@ -69,8 +69,9 @@ impl<D: Dialogue> Conversation<D> {
     fn proceed(&mut self, duty: Duty, has_input: bool) -> Result<Option<Pause>> {
         let (peer, place) = (&self.peer, &mut self.place);
         let Some(dialogue) = &mut self.dialogue else {
-            let server = place.server.clone();
-            let logged_in = within_login_timeout(&server, peer, || D::log_in(place, peer));
+            let (server, backend) = (place.server.clone(), place.backend.clone());
+            let logged_in =
+                within_login_timeout(&server, &backend, peer, || D::log_in(place, peer));
             self.dialogue = logged_in.inspect_err(|_| count(&server.counters.refused))?;
             let Some(dialogue) = &mut self.dialogue else {
                 return Ok(None);
@@ -146,6 +147,7 @@ impl<D: Dialogue> Task for Conversation<D> {
 
 pub(crate) fn within_login_timeout<O, T>(
     server: &Shared,
+    backend: &Backend,
     peer: &Peer<O>,
     log_in: impl FnOnce() -> Result<T>,
 ) -> Result<T> {
@@ -156,7 +158,7 @@ pub(crate) fn within_login_timeout<O, T>(
         true => Error::new(SqlState::QUERY_CANCELED, "the login took too long").mysql(1159),
         false => error,
     });
-    record_login(server, peer, session.as_ref().err());
+    record_login(backend, peer, session.as_ref().err());
     session.inspect(|_| peer.socket.borrow_mut().set_timeout(None))
 }
 

@@ -70,7 +70,7 @@ impl Server {
         server.threads.lock().push(thread);
         let (shared, stopped) = (server.shared.clone(), server.stopped.clone());
         let thread = thread::Builder::new().name("aurora-deadlock".into());
-        let thread = thread.spawn(move || watch_memory_waits(&shared.database, &stopped))?;
+        let thread = thread.spawn(move || watch_memory_waits(&shared, &stopped))?;
         server.threads.lock().push(thread);
         Ok(server)
     }
@@ -90,6 +90,21 @@ impl Server {
     /// machine for the browser at that address.
     pub fn adopt(&self, stream: TcpStream, protocol: Protocol, client: Option<SocketAddr>) {
         adopt(&self.shared, &self.workers, stream, protocol, client);
+    }
+
+    /// Serves new connections from another handle of the same cluster. The others stay on theirs.
+    pub fn switch_to(&self, database: Arc<SqlDatabase>) {
+        self.shared.switch_to(database);
+    }
+
+    /// Whether a connection still uses the handle from before [`Server::switch_to`].
+    pub fn uses_previous_handle(&self) -> bool {
+        self.shared.previous_backend().is_some()
+    }
+
+    /// Whether it has no connection, not even one that is logging in.
+    pub fn is_idle(&self) -> bool {
+        self.shared.is_idle()
     }
 
     /// Waits for the next event. Returns `None` once the server has stopped.
@@ -125,7 +140,8 @@ impl Server {
             ("slow_statements", &counters.slow_statements),
         ];
         let totals = totals.map(|(name, counter)| (name, counter.load(Ordering::Relaxed)));
-        let log = self.shared.database.cluster().audit_log();
+        let backend = self.shared.backend();
+        let log = backend.database.cluster().audit_log();
         [("connections", self.shared.logged_in() as u64)]
             .into_iter()
             .chain(totals)
@@ -154,7 +170,7 @@ impl Drop for Server {
 }
 
 /// A statement that waits for memory cannot ask the lock table itself, because it may hold any mutex.
-fn watch_memory_waits(database: &SqlDatabase, stopped: &OwnedFd) {
+fn watch_memory_waits(shared: &Shared, stopped: &OwnedFd) {
     let stops_within = |tv_sec| {
         let limit = Timespec { tv_sec, tv_nsec: 0 };
         poll(&mut [PollFd::new(stopped, PollFlags::IN)], Some(&limit)).is_ok_and(|ready| ready > 0)
@@ -162,7 +178,13 @@ fn watch_memory_waits(database: &SqlDatabase, stopped: &OwnedFd) {
     while !stops_within(DEADLOCK_CHECK_SECONDS) {
         aurora_memory::charge_unseen();
         if aurora_memory::is_awaited() || aurora_memory::has_gate_waiters() {
-            database.check_memory_waits(&|| stops_within(0));
+            for backend in shared
+                .previous_backend()
+                .into_iter()
+                .chain([shared.backend()])
+            {
+                backend.database.check_memory_waits(&|| stops_within(0));
+            }
         }
     }
     aurora_memory::end_unseen_charge();

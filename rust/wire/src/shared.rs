@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
@@ -74,6 +74,19 @@ pub(crate) fn random<const N: usize>() -> Result<[u8; N]> {
     }
 }
 
+/// The handle that serves a connection.
+pub(crate) struct Backend {
+    pub database: Arc<SqlDatabase>,
+    pub binlog: Arc<Binlog>,
+}
+
+impl Backend {
+    fn new(database: Arc<SqlDatabase>) -> Arc<Backend> {
+        let binlog = Arc::new(Binlog::new(database.cluster().clone()));
+        Arc::new(Backend { database, binlog })
+    }
+}
+
 #[derive(Default)]
 struct State {
     /// Each with its secret.
@@ -102,8 +115,8 @@ impl State {
 }
 
 pub(crate) struct Shared {
-    pub database: Arc<SqlDatabase>,
-    pub binlog: Arc<Binlog>,
+    /// The backend of new connections, and the one before it, which lives as long as its connections.
+    backends: Mutex<(Arc<Backend>, Weak<Backend>)>,
     pub config: Config,
     pub counters: Counters,
     pub liveness: Liveness,
@@ -121,6 +134,7 @@ pub(crate) struct Shared {
 /// A connection's place in its server. Dropping it frees the place.
 pub(crate) struct Place {
     pub server: Arc<Shared>,
+    pub backend: Arc<Backend>,
     pub activity: Arc<Activity>,
     pub secret: u32,
     number: u64,
@@ -130,8 +144,7 @@ pub(crate) struct Place {
 impl Shared {
     pub fn new(database: Arc<SqlDatabase>, config: Config) -> Result<Shared> {
         Ok(Shared {
-            binlog: Arc::new(Binlog::new(database.cluster().clone())),
-            database,
+            backends: Mutex::new((Backend::new(database), Weak::new())),
             config,
             counters: Counters::default(),
             liveness: Liveness::default(),
@@ -179,11 +192,31 @@ impl Shared {
         state.starting.insert(number, id);
         Ok(Place {
             server: self.clone(),
+            backend: self.backend(),
             activity,
             secret,
             number,
             is_logged_in: false,
         })
+    }
+
+    /// The backend of new connections.
+    pub fn backend(&self) -> Arc<Backend> {
+        self.backends.lock().0.clone()
+    }
+
+    /// The backend from before [`Shared::switch_to`], while it has connections.
+    pub fn previous_backend(&self) -> Option<Arc<Backend>> {
+        self.backends.lock().1.upgrade()
+    }
+
+    pub fn switch_to(&self, database: Arc<SqlDatabase>) {
+        let mut backends = self.backends.lock();
+        *backends = (Backend::new(database), Arc::downgrade(&backends.0));
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.state.lock().connections.is_empty()
     }
 
     pub fn logged_in(&self) -> usize {

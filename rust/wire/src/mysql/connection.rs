@@ -189,7 +189,10 @@ impl Connection<'_> {
                 // A failure of these leaves no session, so it ends the connection.
                 [CHANGE_USER, rest @ ..] => {
                     let change = || self.login.change_user(self.place, peer, ParseBuf(rest));
-                    let session = within_login_timeout(&self.place.server, peer, change)?;
+                    let Place {
+                        server, backend, ..
+                    } = self.place;
+                    let session = within_login_timeout(server, backend, peer, change)?;
                     self.begin_again(session);
                 }
                 [RESET_CONNECTION, ..] => {
@@ -293,7 +296,7 @@ impl Connection<'_> {
             return Ok(());
         }
         let (binlog, request) = (
-            &self.place.server.binlog,
+            &self.place.backend.binlog,
             dump::Request::read(command, body)?,
         );
         replica::dump(binlog, request, self.session, self.peer)?;

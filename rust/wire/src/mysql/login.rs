@@ -152,9 +152,9 @@ fn response(server: &Shared, peer: &Peer) -> Result<BytesMut> {
 impl Login {
     /// A new session. An empty name selects no database.
     pub fn open(&self, place: &Place, peer: &Peer, database: &str) -> Result<Session> {
-        let server = &place.server;
+        let (server, backend) = (&place.server, &place.backend);
         let mut session =
-            Session::login_mysql(server.database.clone(), database, &self.user, peer)?;
+            Session::login_mysql(backend.database.clone(), database, &self.user, peer)?;
         let collation = Collation::resolve(CollationId::from(self.collation));
         let charset = if collation.id == CollationId::UNKNOWN_COLLATION_ID {
             "utf8mb4"
@@ -175,7 +175,7 @@ impl Login {
             ("max_connections", server.config.max_connections.to_string()),
             ("port", peer.socket.borrow().port().to_string()),
         ];
-        session.set_binary_log(server.binlog.clone());
+        session.set_binary_log(backend.binlog.clone());
         session.describe_server(server.started_us, &variables)?;
         if self.capabilities.contains(Can::CLIENT_FOUND_ROWS) {
             session.count_found_rows();

@@ -59,12 +59,11 @@ pub(super) fn check(
 ) -> Result<String> {
     let server = &place.server;
     let is_trusted = peer.is_local() && server.config.trust;
-    let account = server
-        .database
-        .account_for(claim.user, peer.activity.peer.ip(), peer)?;
+    let database = &place.backend.database;
+    let account = database.account_for(claim.user, peer.activity.peer.ip(), peer)?;
     let find_stored = || {
         let role = account.as_ref();
-        role.map_or(Ok(None), |role| server.database.verifier(role, peer))
+        role.map_or(Ok(None), |role| database.verifier(role, peer))
     };
     let (mut is_sha2, mut answer) = (claim.method == Some(SHA2), claim.answer.to_vec());
     // A client that prefers another method than the one that was announced waits for a new challenge.

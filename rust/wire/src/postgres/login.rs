@@ -53,7 +53,7 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
         .filter(|name| !name.is_empty())
         .unwrap_or_else(|| user.clone());
     if !(is_local && server.config.trust) {
-        check_password(&server, peer, &user)?;
+        check_password(place, peer, &user)?;
     }
     if !aurora_sql::AccountName::of_role(&user).admits(peer.activity.peer.ip()) {
         let message = format!("role \"{user}\" is not permitted to log in from this address");
@@ -61,14 +61,13 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
     }
     peer.out().authentication(Authentication::Done, &[]);
     place.log_in()?;
-    let mut session = Session::login(server.database.clone(), &database, &user, peer).map_err(
-        |error| match error.state() {
+    let mut session = Session::login(place.backend.database.clone(), &database, &user, peer)
+        .map_err(|error| match error.state() {
             SqlState::INVALID_CATALOG_NAME => {
                 error.with_hint(format!("the first database is \"{DEFAULT_DATABASE}\""))
             }
             _ => error,
-        },
-    )?;
+        })?;
     peer.socket.borrow().publish_transport();
     session.show_as(
         "max_connections",
@@ -155,8 +154,9 @@ fn start(server: &Shared, peer: &Peer) -> Result<Option<BTreeMap<String, String>
 
 /// The stored form of a user's password. A user without one gets a secret that nothing matches, so that the exchange
 /// does not tell which users exist.
-fn secret_of(server: &Shared, peer: &Peer, user: &str) -> Result<ScramSecret> {
-    Ok(match server.database.verifier(user, peer)? {
+fn secret_of(place: &Place, peer: &Peer, user: &str) -> Result<ScramSecret> {
+    let server = &place.server;
+    Ok(match place.backend.database.verifier(user, peer)? {
         Some(stored) => ScramSecret::Verifier {
             salt: stored.salt,
             iterations: stored.iterations as usize,
@@ -177,7 +177,7 @@ fn secret_of(server: &Shared, peer: &Peer, user: &str) -> Result<ScramSecret> {
     })
 }
 
-fn check_password(server: &Shared, peer: &Peer, user: &str) -> Result<()> {
+fn check_password(place: &Place, peer: &Peer, user: &str) -> Result<()> {
     let ask = |step: Authentication, data: &[u8]| -> Result<PasswordMessageFamily> {
         peer.out().authentication(step, data);
         peer.flush()?;
@@ -207,7 +207,7 @@ fn check_password(server: &Shared, peer: &Peer, user: &str) -> Result<()> {
         ));
     }
     let (challenge, exchange) = scram
-        .on_client_first_message_with_secret(&data, secret_of(server, peer, user)?)
+        .on_client_first_message_with_secret(&data, secret_of(place, peer, user)?)
         .map_err(malformed)?;
     let proof = ask(Authentication::SaslContinue, challenge.as_bytes())?
         .into_sasl_response()
