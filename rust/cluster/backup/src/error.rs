@@ -1,11 +1,9 @@
 //! The errors of backup and restore. The runtime converts each into its own error of that kind.
 
 use std::io;
-use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use aurora_control::clock::DoubtfulTimes;
-use aurora_page::Lsn;
+use aurora_control::backup::BadTarget;
 use aurora_store::{Shortage, StoreError};
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
@@ -24,24 +22,8 @@ pub enum Error {
         expected: String,
         got: String,
     },
-    #[error("snapshot {name:?} does not exist")]
-    UnknownSnapshot { name: String },
-    #[error("LSN {lsn} is outside the restorable window {window:?}")]
-    LsnOutsideWindow {
-        lsn: Lsn,
-        window: RangeInclusive<Lsn>,
-    },
-    #[error("time {time_us} is outside the restorable window {window_us:?}")]
-    TimeOutsideWindow {
-        time_us: i64,
-        window_us: RangeInclusive<i64>,
-    },
-    #[error("time {time_us} is unreliable because the clock was ahead; use an LSN up to {last}")]
-    DoubtfulTime {
-        time_us: i64,
-        period: DoubtfulTimes,
-        last: Lsn,
-    },
+    #[error(transparent)]
+    Target(#[from] BadTarget),
     #[error("backup at {url}: {detail}")]
     Backup { url: String, detail: String },
     #[error("backup at {url}: the restore could mean {} histories", histories.len())]

@@ -52,12 +52,13 @@ mod wrapped_keys;
 
 pub use self::object_store::s3::CredentialKind;
 pub use self::object_store::{BackupStore, ObjectStoreError, ObjectStoreFault, Pieces};
+pub use aurora_control::backup::RestoreAt;
 pub use error::{Error, HistorySummary};
 pub use format::manifest::TableChecksum;
 pub use lazy_restore::{Destination, LazyRestore, NodeDir, RestoreStatus, remove_restore_plan};
 pub use options::{BackupKey, BackupOptions};
 pub use redact::redact;
-pub use restore::catalog::{BackupList, BackupSnapshot, PlannedObject, RestoreAt, RestorePlan};
+pub use restore::catalog::{BackupList, BackupSnapshot, PlannedObject, RestorePlan};
 pub use restore::copy::copy_snapshot;
 pub use restore::job::{PutPiece, Restore, explain_restore, list_backup, restore, wrapped_keys};
 pub use task::RestoreProgress;

@@ -1,6 +1,7 @@
 //! Converts between the errors of a cluster and those of the backup crate, without loss.
 
 use aurora_backup::{Error as BackupError, HistorySummary};
+use aurora_control::backup::BadTarget;
 use aurora_control::clock::DoubtfulTimes;
 use aurora_page::Lsn;
 
@@ -21,20 +22,24 @@ impl From<BackupError> for Error {
                 expected,
                 got,
             },
-            BackupError::UnknownSnapshot { name } => Error::UnknownSnapshot { name },
-            BackupError::LsnOutsideWindow { lsn, window } => {
+            BackupError::Target(BadTarget::UnknownSnapshot { name }) => {
+                Error::UnknownSnapshot { name }
+            }
+            BackupError::Target(BadTarget::LsnOutsideWindow { lsn, window }) => {
                 Error::lsn_outside(lsn, *window.start(), *window.end())
             }
-            BackupError::TimeOutsideWindow { time_us, window_us } => Error::OutsideWindow {
-                what: "time",
-                expected: format!("{} to {}", utc(*window_us.start()), utc(*window_us.end())),
-                got: utc(time_us),
-            },
-            BackupError::DoubtfulTime {
+            BackupError::Target(BadTarget::TimeOutsideWindow { time_us, window_us }) => {
+                Error::OutsideWindow {
+                    what: "time",
+                    expected: format!("{} to {}", utc(*window_us.start()), utc(*window_us.end())),
+                    got: utc(time_us),
+                }
+            }
+            BackupError::Target(BadTarget::DoubtfulTime {
                 time_us,
                 period,
                 last,
-            } => Error::doubtful_time(time_us, &period, last),
+            }) => Error::doubtful_time(time_us, &period, last),
             BackupError::Backup { url, detail } => Error::Backup { url, detail },
             BackupError::SeveralHistories { url, histories } => {
                 let listed: Vec<String> = histories.iter().map(describe).collect();

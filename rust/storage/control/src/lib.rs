@@ -26,9 +26,10 @@
 //!
 //! | Module | What it decides |
 //! |---|---|
-//! | `backup` | the steps of an upload round, and which backup objects a restore needs |
 //! | `clock` | which times are unreliable because the wall clock was wrong |
+//! | `backup` | the steps of an upload round, and which commit and objects a restore takes |
 //! | `covering_sets` | which nodes together hold every protection group |
+//! | `branch` | where a clone or a restored volume leaves its parent, and which nodes a clone shares |
 //! | `growth` | when the volume gets its next segment |
 //! | `health` | how many healthy copies each protection group has |
 //! | `liveness` | which disks hang, and which nodes have been unreachable for too long |
@@ -48,6 +49,7 @@
 
 pub mod backfill;
 pub mod backup;
+pub mod branch;
 pub mod clock;
 mod covering_sets;
 pub mod degraded_quorum;

@@ -81,13 +81,12 @@ impl Roster {
             .abandoned
             .iter()
             .find(|past| past.history == *history)?;
-        let had_all = |id: &NodeId| {
-            (manifest.node(*id)).is_some_and(|it| past.complete.contains(&(*id, it.incarnation)))
-        };
-        let holders: NodeSet = manifest.nodes_in_groups().iter().filter(had_all).collect();
-        let available = holders.difference(unavailable.union(manifest.tails()));
-        let is_covered = (manifest.pgs.iter()).all(|pg| available.iter().any(|id| pg.holds(id)));
-        is_covered.then_some(holders)
+        let nodes = manifest.nodes_in_groups().iter();
+        let mut nodes =
+            Vec::from_iter(nodes.filter_map(|id| Some((id, manifest.node(id)?.incarnation))));
+        let holders = manifest.holders_of(past, &nodes);
+        nodes.retain(|(id, _)| !unavailable.contains(*id));
+        manifest.holders_of(past, &nodes).and(holders)
     }
 
     /// The sender of a request that goes out now.

@@ -53,6 +53,7 @@
 //! | [`manifest`], [`codec`] | the cluster's metadata, changed by compare-and-swap (CAS) [4] |
 //! | `feature_level` | which releases can open a volume |
 //! | `timelines` | the compact encoding of a manifest's timelines |
+//! | `timeline_ref` | which timeline a point is on, and which nodes hold it |
 //! | `tails` | log-only copies |
 //! | `spread` | volumes with more than six nodes |
 //! | `released` | protection groups that are no longer used |
@@ -79,6 +80,7 @@ mod released;
 mod replicate;
 mod spread;
 mod tails;
+mod timeline_ref;
 mod timelines;
 pub mod volume;
 pub mod writer;
@@ -101,5 +103,6 @@ pub use quorum::{NodeId, NodeSet, Quorum};
 pub use reads::ReadRouter;
 pub use recovery::{Job, Plan, Recovery, RecoveryError, Replacement};
 pub use tails::full_copies_complete_lsn;
+pub use timeline_ref::TimelineRef;
 pub use volume::{AssignedLsns, Refused, Volume};
 pub use writer::{PgStart, Writer, WriterStart};

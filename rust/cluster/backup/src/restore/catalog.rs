@@ -1,42 +1,22 @@
-//! The catalog of a backup: the points that can be restored, and the objects that each needs.
+//! Reads the catalog of a backup from its store, and describes it and its restores to the user.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
-pub(crate) use aurora_control::backup::RestoreObjects;
 use aurora_control::backup::{
-    self as decide, BaseFacts, CommitSearch, Era, MissingPart, RangeFacts, RestoreParts,
+    self as decide, FindError, MissingPart, ResolvedTarget, RestoreAt, RestoreObjects,
 };
-use aurora_control::clock::{DoubtfulTimes, is_ahead};
 use aurora_page::Lsn;
-use aurora_redo::History;
 use aurora_store::{CommitPoint, commits_in};
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, Result};
-use crate::format::manifest::{
-    BackupManifest, FORMAT_NAME, FormatObject, ObjectEntry, TableChecksum,
-};
+use crate::error::Result;
+use crate::format::manifest::{FORMAT_NAME, FormatObject, ObjectEntry, TableChecksum};
 use crate::format::pack::Key;
 use crate::object_store::{BackupStore, ObjectStoreFault};
 use crate::objects::{StepError, StepResult, at, check_key, newest, read_format, read_object, run};
 use crate::options::BackupOptions;
 use crate::wrapped_keys::has_wrapped_keys;
-
-/// A running backup writes a manifest every minute. After this long without one, the backup is considered stopped.
-const STALE_AFTER_US: i64 = 120_000_000;
-
-/// The point in time to restore.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RestoreAt {
-    /// The latest commit that can be restored.
-    Latest,
-    /// The newest commit at or before a time, in microseconds since 1970.
-    Time(i64),
-    /// The newest commit at or below an LSN.
-    Lsn(Lsn),
-    /// The snapshot of this name.
-    Snapshot(String),
-}
 
 /// A snapshot in a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,33 +99,14 @@ pub(crate) struct Catalog {
     pub(crate) options: BackupOptions,
     pub(crate) store: Arc<dyn BackupStore>,
     pub(crate) format: FormatObject,
-    pub(crate) manifest: BackupManifest,
-    bases: Vec<BaseFacts>,
-    ranges: Vec<RangeFacts>,
-    eras: Vec<Era>,
+    points: decide::Catalog,
 }
 
-/// A restore target, resolved to a commit on a timeline.
-#[derive(Clone, Debug)]
-pub(crate) struct ResolvedTarget {
-    pub(crate) history: History,
-    pub(crate) lsn: Lsn,
-    pub(crate) time_us: i64,
-    /// The ids of other clusters with a backup in this location that also matches the target.
-    pub(crate) alternatives: Vec<String>,
-    /// When the backup was last up to date, if the requested time is well after that.
-    pub(crate) stale_since_us: Option<i64>,
-}
+impl Deref for Catalog {
+    type Target = decide::Catalog;
 
-impl ResolvedTarget {
-    fn at(history: History, lsn: Lsn, time_us: i64) -> ResolvedTarget {
-        ResolvedTarget {
-            history,
-            lsn,
-            time_us,
-            alternatives: Vec::new(),
-            stale_since_us: None,
-        }
+    fn deref(&self) -> &decide::Catalog {
+        &self.points
     }
 }
 
@@ -175,13 +136,10 @@ impl Catalog {
             StepError::Refused("the backup has no manifest yet; wait for its first upload".into())
         })?;
         Ok(Catalog {
-            bases: manifest.base_facts()?,
-            ranges: manifest.range_facts(),
-            eras: manifest.eras()?,
+            points: decide::Catalog::new(manifest)?,
             options: options.clone(),
             store,
             format,
-            manifest,
         })
     }
 
@@ -197,7 +155,7 @@ impl Catalog {
             available: snapshot
                 .history
                 .history()
-                .is_ok_and(|history| self.parts(&history, Lsn(snapshot.lsn)).is_ok()),
+                .is_ok_and(|history| self.objects(&history, Lsn(snapshot.lsn)).is_ok()),
         });
         BackupList {
             cluster: manifest.cluster.clone(),
@@ -212,13 +170,9 @@ impl Catalog {
         }
     }
 
-    fn parts(&self, history: &History, lsn: Lsn) -> Result<RestoreParts, MissingPart> {
-        decide::parts(&self.bases, &self.ranges, history, lsn)
-    }
-
     /// The base and the log ranges needed to restore a target.
     pub(crate) fn wanted(&self, found: &ResolvedTarget) -> Result<RestoreObjects<'_>> {
-        let parts = self.parts(&found.history, found.lsn).map_err(|lacks| {
+        self.objects(&found.history, found.lsn).map_err(|lacks| {
             self.options.failed(match lacks {
                 MissingPart::Base => {
                     format!("LSN {} cannot be restored: no base backup covers it", found.lsn)
@@ -230,173 +184,17 @@ impl Catalog {
                     )
                 }
             })
-        })?;
-        Ok(RestoreObjects::of(&self.manifest, &parts))
+        })
     }
 
     /// Resolves a restore target to a commit and its timeline.
     pub(crate) fn find(&self, target: &RestoreAt, now_us: i64) -> Result<ResolvedTarget> {
-        let window = &self.manifest.restorable;
-        if self.bases.is_empty() {
-            return Err(self
-                .options
-                .failed("the first base backup is still being uploaded; wait for it to finish"));
-        }
-        match target {
-            RestoreAt::Latest => Ok(ResolvedTarget::at(
-                self.current_timeline()?,
-                Lsn(window.lsn),
-                window.time_us,
-            )),
-            RestoreAt::Snapshot(name) => self.find_snapshot(name),
-            RestoreAt::Time(time_us) => {
-                let known_us = self.newest_us();
-                Ok(ResolvedTarget {
-                    stale_since_us: (time_us.saturating_sub(known_us) > STALE_AFTER_US)
-                        .then_some(known_us),
-                    ..self.find_time(*time_us, now_us)?
-                })
-            }
-            RestoreAt::Lsn(lsn) => {
-                let holds = |era: &&Era| era.history.origin_of(*lsn).is_some();
-                let era = self.eras.iter().rev().find(holds);
-                let covered = self.manifest.covered();
-                // Also accept an LSN before the restorable window if its base and log still exist. The window only
-                // starts after the last gap in the log.
-                let is_restorable = |era: &&Era| {
-                    let in_window = (Lsn(window.from_lsn)..=covered).contains(lsn);
-                    in_window || self.parts(&era.history, *lsn).is_ok()
-                };
-                match era.filter(is_restorable) {
-                    Some(era) => self.newest_commit(&era.history, |commit| commit.lsn <= *lsn),
-                    None => Err(Error::LsnOutsideWindow {
-                        lsn: *lsn,
-                        window: Lsn(window.from_lsn)..=covered,
-                    }),
-                }
-            }
-        }
-    }
-
-    /// The newest commit at or before a time, unless a wrong clock has made that time unreliable.
-    fn find_time(&self, time_us: i64, now_us: i64) -> Result<ResolvedTarget> {
-        let found = self.newest_at_time(time_us, now_us);
-        // Accept a time that is exactly a commit's timestamp: it identifies that commit even if the clock was wrong.
-        if found.as_ref().is_ok_and(|found| found.time_us == time_us) {
-            return found;
-        }
-        let mut periods = DoubtfulTimes::read(&self.manifest.volume.config);
-        // Also distrust timestamps in the future: the source cluster may have stopped before its clock was corrected,
-        // and so never recorded the unreliable period.
-        if is_ahead(self.latest_us(), now_us) {
-            let reliable = match self.newest_at_time(now_us, now_us) {
-                Err(Error::TimeOutsideWindow { .. }) => None,
-                found => found.map(|found| Some((found.lsn, found.time_us)))?,
-            };
-            periods.push(DoubtfulTimes::new(reliable, self.latest_us()));
-        }
-        let Some(period) = periods.into_iter().find(|it| it.contains(time_us)) else {
-            return found;
-        };
-        let last = self.newest_at_time(period.until_us, period.until_us);
-        Err(Error::DoubtfulTime {
-            time_us,
-            period,
-            last: last.map_or(self.manifest.covered(), |last| last.lsn),
+        let commits_of = async |name: &str| self.commits_of(name);
+        run(self.resolve(target, now_us, &commits_of)).map_err(|error| match error {
+            FindError::Target(bad) => bad.into(),
+            FindError::Read(error) => error,
+            other => self.options.failed(other),
         })
-    }
-
-    fn newest_at_time(&self, time_us: i64, now_us: i64) -> Result<ResolvedTarget> {
-        // Extend the window to the present only if the timeline is still open. In a backup made by copying a snapshot,
-        // the timeline ends at the snapshot, although the source cluster may have later commits.
-        let is_open = |era: &Era| {
-            era.history
-                .intervals()
-                .last()
-                .is_some_and(|it| it.is_open())
-        };
-        let newest_us = match self.eras.last().is_some_and(is_open) {
-            true => self.newest_us().max(now_us),
-            false => self.newest_us(),
-        };
-        let window_us = self.manifest.restorable.from_us..=newest_us;
-        if !window_us.contains(&time_us) && !self.log_covers(time_us) {
-            return Err(Error::TimeOutsideWindow { time_us, window_us });
-        }
-        let era = decide::era_at(&self.eras, time_us);
-        let era = era.ok_or_else(|| self.options.failed("the manifest has no timeline"))?;
-        self.newest_commit(&era.history, |commit| commit.time_us <= time_us)
-    }
-
-    /// The time of the last commit or backtrack.
-    pub(crate) fn latest_us(&self) -> i64 {
-        let since_us = self.eras.last().map_or(i64::MIN, |era| era.since_us);
-        self.manifest.restorable.time_us.max(since_us)
-    }
-
-    /// Whether the uploaded log determines the newest commit at a time. This can hold before a gap in the log, although
-    /// the restorable window starts after the gap.
-    fn log_covers(&self, time_us: i64) -> bool {
-        let has_begun = |log: &RangeFacts| log.first_us != 0 && log.first_us <= time_us;
-        let Some(at) = self.ranges.iter().rposition(has_begun) else {
-            return false;
-        };
-        let (log, next) = (&self.ranges[at], self.ranges.get(at + 1));
-        log.last_us >= time_us || next.is_some_and(|next| next.from == log.to)
-    }
-
-    /// The latest time that the backup covers. For an idle cluster, that is the time of the last manifest write.
-    fn newest_us(&self) -> i64 {
-        self.manifest
-            .restorable
-            .time_us
-            .max(self.manifest.written_us)
-    }
-
-    fn current_timeline(&self) -> Result<History> {
-        let current_timeline = self.eras.last().map(|era| era.history.clone());
-        current_timeline.ok_or_else(|| self.options.failed("the manifest has no timeline"))
-    }
-
-    fn find_snapshot(&self, name: &str) -> Result<ResolvedTarget> {
-        let snapshot = self
-            .manifest
-            .snapshots
-            .iter()
-            .find(|snapshot| snapshot.name == name);
-        let snapshot = snapshot.ok_or_else(|| Error::UnknownSnapshot { name: name.into() })?;
-        let history = snapshot.history.history();
-        let history = history.map_err(|error| self.options.failed(error))?;
-        Ok(ResolvedTarget::at(
-            history,
-            Lsn(snapshot.lsn),
-            snapshot.time_us,
-        ))
-    }
-
-    /// Searches the log ranges and base backups for the newest commit on `history` that satisfies `wanted`.
-    fn newest_commit(
-        &self,
-        history: &History,
-        wanted: impl Fn(&CommitPoint) -> bool,
-    ) -> Result<ResolvedTarget> {
-        let search = CommitSearch {
-            manifest: &self.manifest,
-            bases: &self.bases,
-            history,
-            wanted: &wanted,
-        };
-        let found = run(search.newest(async |name: &str| self.commits_of(name)))?;
-        let commit = found.map_err(|end| {
-            self.options.failed(format!(
-                "the commits after LSN {end} are in neither the log nor a base backup"
-            ))
-        })?;
-        Ok(ResolvedTarget::at(
-            history.clone(),
-            commit.lsn,
-            commit.time_us,
-        ))
     }
 
     fn commits_of(&self, name: &str) -> Result<Vec<CommitPoint>> {
@@ -427,7 +225,7 @@ impl Catalog {
         }
         Ok(RestorePlan {
             cluster: self.manifest.cluster.clone(),
-            alternatives: found.alternatives.clone(),
+            alternatives: Vec::new(),
             stale_since_us: found.stale_since_us,
             lsn: found.lsn,
             time_us: found.time_us,

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use aurora_control::backup::{BadTarget, RestoreAt, RestoreObjects};
 use aurora_proto::Manifest;
 
-use super::catalog::{Catalog, RestoreAt, RestoreObjects, RestorePlan};
+use super::catalog::{Catalog, RestorePlan};
 use super::download::Content;
 use super::histories;
 use crate::error::{Error, Result};
@@ -21,7 +22,7 @@ use crate::task::{RestoreProgress, Task, run_with_progress};
 /// valid backup, and can be repeated.
 ///
 /// # Errors
-/// [`Error::UnknownSnapshot`]; [`Error::Backup`] if the source cannot be read or the target already holds a backup;
+/// [`Error::Target`]; [`Error::Backup`] if the source cannot be read or the target already holds a backup;
 /// [`Error::Interrupted`].
 pub fn copy_snapshot(
     from: &BackupOptions,
@@ -144,7 +145,7 @@ impl SnapshotCopy<'_> {
         let source = &self.catalog.manifest;
         let named = |snapshot: &&SnapshotEntry| snapshot.name == name;
         let snapshot = source.snapshots.iter().find(named);
-        let unknown = || Error::UnknownSnapshot { name: name.into() };
+        let unknown = || Error::Target(BadTarget::UnknownSnapshot { name: name.into() });
         let snapshot = snapshot.ok_or_else(unknown)?;
         let (lsn, time_us) = (plan.lsn.0, plan.time_us);
         Ok(BackupManifest {

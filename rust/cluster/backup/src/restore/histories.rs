@@ -8,7 +8,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use super::catalog::{BackupList, Catalog, ResolvedTarget, RestoreAt};
+use aurora_control::backup::BadTarget::{LsnOutsideWindow, UnknownSnapshot};
+use aurora_control::backup::{ResolvedTarget, RestoreAt};
+
+use super::catalog::{BackupList, Catalog};
 use crate::error::{Error, HistorySummary, Result};
 use crate::format::manifest::{CLUSTERS, FORMAT_NAME, history_of_manifest, history_prefix};
 use crate::objects::at;
@@ -26,19 +29,19 @@ pub(super) fn list(from: &BackupOptions) -> Result<BackupList> {
     })
 }
 
-/// Finds a point in time, and the history that it belongs to.
+/// Finds a point in time, the history that it belongs to, and the ids of other clusters whose histories match it too.
 pub(super) fn find(
     from: &BackupOptions,
     to: &RestoreAt,
     now_us: i64,
-) -> Result<(Catalog, ResolvedTarget)> {
+) -> Result<(Catalog, ResolvedTarget, Vec<String>)> {
     let mut catalogs = open(from)?;
     if let RestoreAt::Time(time_us) = to
         && catalogs.iter().any(|it| begun_us(it) <= *time_us)
     {
         catalogs.retain(|it| begun_us(it) <= *time_us);
     }
-    let (catalog, mut found, others) = first_containing(catalogs, to, now_us)?;
+    let (catalog, found, others) = first_containing(catalogs, to, now_us)?;
     let differs = |other: &Catalog| {
         let theirs = other.find(to, now_us);
         theirs.is_ok_and(|theirs| theirs.time_us != found.time_us)
@@ -57,8 +60,8 @@ pub(super) fn find(
         }
     };
     let alternatives = others.iter().filter(is_alternative);
-    found.alternatives = alternatives.map(|it| it.manifest.cluster.clone()).collect();
-    Ok((catalog, found))
+    let alternatives = alternatives.map(|it| it.manifest.cluster.clone()).collect();
+    Ok((catalog, found, alternatives))
 }
 
 /// Like [`find`], but fails if the point could be meant in another history too.
@@ -67,8 +70,8 @@ pub(super) fn find_only(
     to: &RestoreAt,
     now_us: i64,
 ) -> Result<(Catalog, ResolvedTarget)> {
-    let (catalog, found) = find(from, to, now_us)?;
-    if found.alternatives.is_empty() {
+    let (catalog, found, alternatives) = find(from, to, now_us)?;
+    if alternatives.is_empty() {
         if from.cluster.is_none() {
             check_settled(&*catalog.store, &catalog.manifest).map_err(|it| it.of(from))?;
         }
@@ -76,12 +79,12 @@ pub(super) fn find_only(
     }
     let is_candidate = |it: &Catalog| {
         let id = &it.manifest.cluster;
-        *id == catalog.manifest.cluster || found.alternatives.contains(id)
+        *id == catalog.manifest.cluster || alternatives.contains(id)
     };
     let summary = |it: Catalog| HistorySummary {
         restored_us: (!it.options.prefix.is_empty()).then(|| begun_us(&it)),
         latest_us: it.latest_us(),
-        cluster: it.manifest.cluster,
+        cluster: it.manifest.cluster.clone(),
     };
     let candidates = open(from)?.into_iter().filter(is_candidate);
     Err(Error::SeveralHistories {
@@ -101,7 +104,7 @@ fn first_containing(
         let catalog = catalogs.remove(0);
         let error = match catalog.find(to, now_us) {
             Ok(found) => return Ok((catalog, found, catalogs)),
-            Err(error @ (Error::LsnOutsideWindow { .. } | Error::UnknownSnapshot { .. })) => {
+            Err(error @ Error::Target(LsnOutsideWindow { .. } | UnknownSnapshot { .. })) => {
                 first_error.take().unwrap_or(error)
             }
             Err(error) => return Err(error),

@@ -1,16 +1,16 @@
 //! A restore: finds the objects of a point in time and downloads them into node directories.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_page::{Lsn, VolumeId};
-use aurora_proto::{ClusterId, Manifest, NewCluster};
+use aurora_control::backup::{RestoreAt, RestoreObjects};
+use aurora_page::Lsn;
+use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History};
 use aurora_store::{CommitPoint, NodeFile};
 
-use super::catalog::{BackupList, Catalog, RestoreAt, RestoreObjects, RestorePlan};
+use super::catalog::{BackupList, Catalog, RestorePlan};
 use super::download::{Content, DownloadTarget, for_each};
 use super::histories;
 use crate::error::{Error, Result};
@@ -41,8 +41,12 @@ pub fn explain_restore(
     interrupt: &dyn Fn() -> bool,
 ) -> Result<RestorePlan> {
     as_task(from, &|_| interrupt(), |from, _| {
-        let (catalog, found) = histories::find(from, to, now_us)?;
-        catalog.plan(&found)
+        let (catalog, found, alternatives) = histories::find(from, to, now_us)?;
+        let plan = catalog.plan(&found)?;
+        Ok(RestorePlan {
+            alternatives,
+            ..plan
+        })
     })
 }
 
@@ -131,29 +135,8 @@ impl Restore<'_> {
 
     /// The manifest of the cluster that was backed up, with the fields that a clone inherits.
     pub fn parent_manifest(&self) -> Result<Manifest> {
-        let (catalog, wanted) = (self.catalog, &self.wanted);
-        let volume = &catalog.manifest.volume;
-        let cluster = u128::from_str_radix(&catalog.manifest.cluster, 16).map_err(|error| {
-            catalog
-                .options
-                .failed(format!("invalid cluster id in the manifest: {error}"))
-        })?;
-        let mut parent = Manifest::create(NewCluster {
-            cluster: ClusterId(cluster),
-            origin: VolumeId(volume.origin),
-            region: volume.region.clone(),
-            page_bytes: volume.page_bytes,
-            segment_pages: volume.segment_pages,
-            window: volume.window,
-            nodes: Vec::new(),
-            config: volume.config.clone(),
-            created_us: volume.created_us,
-        });
-        parent.epoch = catalog.manifest.epoch;
-        parent.pgs =
-            vec![parent.pgs[0].clone(); wanted.base.segments.max(volume.segments) as usize];
-        parent.collection_floor = Lsn(wanted.base.floor);
-        Ok(parent)
+        let parent = self.catalog.parent(&self.wanted);
+        parent.map_err(|detail| self.catalog.options.failed(detail))
     }
 
     /// Downloads everything. Each node gets its own files, so that one bad sector affects one copy.
@@ -230,23 +213,7 @@ impl Restore<'_> {
 
     /// The files to restore, each with the name of its object, in download order.
     fn files(&self) -> Result<Vec<(NodeFile, String)>> {
-        let (catalog, wanted) = (self.catalog, &self.wanted);
-        let layers = self.layers()?.into_iter();
-        let layers = layers.map(|(number, name)| Ok((NodeFile::Layer(number), name)));
-        let blobs = wanted.blobs().into_iter().map(|name| {
-            let id = name
-                .strip_prefix("blob/")
-                .and_then(|id| u128::from_str_radix(id, 16).ok());
-            let wrong = || format!("invalid blob name {name:?} in the manifest");
-            let id = id.ok_or_else(|| catalog.options.failed(wrong()))?;
-            Ok((NodeFile::Blob(BlobId(id)), name))
-        });
-        let mut parts: Vec<_> = layers.chain(blobs).collect::<Result<_>>()?;
-        // Download the newest log first: the source soon merges and deletes those ranges, while older ranges and bases
-        // last longer.
-        let range = |(_, name): &(NodeFile, String)| name.starts_with("log/").then(|| name.clone());
-        parts.sort_by_cached_key(|part| Reverse(range(part)));
-        Ok(parts)
+        NodeFile::of_restore(&self.wanted).map_err(|detail| self.catalog.options.failed(detail))
     }
 
     /// Creates the directories for layers and blobs. Returns each file with its object.

@@ -9,12 +9,12 @@ use aurora_os::error::{AtPath, Result};
 use aurora_os::util::clock::wall_us;
 use aurora_os::util::interrupt::check_interrupt;
 use aurora_page::Lsn;
-use aurora_proto::Manifest;
+use aurora_proto::{Manifest, TimelineRef};
 use aurora_redo::{BlobId, History};
 use aurora_store::{ImmutableFile, NodeFile};
 
 use crate::backup::Backups;
-use crate::timeline::lookup::{Target, TimelineRef, history_of};
+use crate::timeline::lookup::Target;
 
 const PIECE_BYTES: u64 = 4 << 20;
 
@@ -101,11 +101,13 @@ impl Backups {
         let base = self.flush_and_pin_files()?;
         let mut parent = base.manifest;
         if let TimelineRef::Abandoned(past) = timeline_ref {
-            let complete_nodes = self.timeline.complete_nodes_of(&parent, &timeline_ref);
-            if !(base.files.iter()).all(|(_, node)| complete_nodes.contains(&node.info().id)) {
-                return Err(self
-                    .volume
-                    .abandoned_timeline_unavailable(&parent.abandoned[past]));
+            let (past, available) = (
+                &parent.abandoned[past],
+                self.storage.link.available_nodes(&parent),
+            );
+            let holders = parent.holders_of(past, &available).unwrap_or_default();
+            if !(base.files.iter()).all(|(_, node)| holders.contains(node.info().id)) {
+                return Err(self.volume.abandoned_timeline_unavailable(past));
             }
         }
         let (mut layers, mut blobs) = (BTreeMap::new(), BTreeMap::new());
@@ -131,7 +133,7 @@ impl Backups {
         }
         parent.collection_floor = parent.collection_floor.max(floor);
         Ok(PinnedImage {
-            history: history_of(&parent, &timeline_ref).clone(),
+            history: parent.timeline(&timeline_ref).clone(),
             seed: Seed {
                 at: lsn,
                 layers: layers.keys().copied().collect::<BTreeSet<u64>>(),

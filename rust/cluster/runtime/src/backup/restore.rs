@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use aurora_backup::Restore;
+use aurora_control::branch::BranchPoint;
 use aurora_os::error::{AtPath, Error, Result};
 use aurora_os::io::dir_lock::LOCK_FILE;
 use aurora_proto::{Manifest, MetaStore};
@@ -24,7 +25,7 @@ use crate::startup;
 use crate::startup::create::write_creation_marker;
 use crate::startup::open::{Opened, prepare_site, site_on};
 use crate::timeline::clone::{
-    Branch, Seed, begin_branch, branch_manifest, check_new, clone_manifest, expects_new,
+    Branch, begin_branch, branch_manifest, check_new, clone_manifest, expects_new,
 };
 
 /// Whether the backup is downloaded before the cluster opens (`Full`), or while it is already in use (`Lazy`).
@@ -83,9 +84,9 @@ pub(crate) fn copy(options: &OpenOptions, image: &dyn Image) -> Result<Opened> {
 pub(crate) fn upload(remote: &Remote, options: &OpenOptions, image: &dyn Image) -> Result<Opened> {
     let store = remote.manifest_store();
     let found = unfinished_manifest(&store, remote.url())?;
-    let (parent, seed) = parent_of(image)?;
+    let (parent, point) = parent_of(image)?;
     let new = |nodes| {
-        let mut manifest = branch_manifest(options, &parent, &seed, nodes)?;
+        let mut manifest = branch_manifest(options, &parent, &point, nodes)?;
         image.record(&mut manifest);
         Ok(manifest)
     };
@@ -124,15 +125,10 @@ fn unfinished_manifest(store: &EtcdMetaStore, url: String) -> Result<Option<Mani
     }
 }
 
-fn parent_of(image: &dyn Image) -> Result<(Manifest, Seed)> {
-    let (parent, at) = (image.parent()?, image.seed()?.at);
-    let seed = Seed {
-        history: image.history().clone(),
-        at,
-        tails: vec![at; parent.pgs.len()],
-        sources: Vec::new(),
-    };
-    Ok((parent, seed))
+fn parent_of(image: &dyn Image) -> Result<(Manifest, BranchPoint)> {
+    let parent = image.parent()?;
+    let point = BranchPoint::of_files(&parent, image.history().clone(), image.seed()?.at);
+    Ok((parent, point))
 }
 
 /// Creates the new cluster, and removes its files again on failure.
@@ -162,7 +158,7 @@ fn create(
         names: names.into_iter().collect(),
     };
     match create_nodes(&mut site, options, image, fill) {
-        Ok((manifest, nodes, seed)) => begin_branch(site, manifest, nodes, &seed, None),
+        Ok((manifest, nodes, point)) => begin_branch(site, manifest, nodes, &point, None),
         Err(error) => {
             // Ignore a cleanup failure and report the original error. The creation marker file identifies any
             // leftovers.
@@ -179,10 +175,10 @@ fn create_nodes(
     options: &OpenOptions,
     image: &dyn Image,
     fill: Fill<'_>,
-) -> Result<(Manifest, Vec<Arc<Node>>, Seed)> {
+) -> Result<(Manifest, Vec<Arc<Node>>, BranchPoint)> {
     write_creation_marker(site, options)?;
-    let (parent, seed) = parent_of(image)?;
-    let mut manifest = clone_manifest(site, options, &parent, &seed)?;
+    let (parent, point) = parent_of(image)?;
+    let mut manifest = clone_manifest(site, options, &parent, &point)?;
     image.record(&mut manifest);
     site.unlock(options, &manifest)?;
     fill(site, &manifest)?;
@@ -191,7 +187,7 @@ fn create_nodes(
     let mut nodes = Vec::with_capacity(manifest.nodes.len());
     for info in &manifest.nodes {
         image.check()?;
-        let branch = Branch::new(site, &manifest, info, &seed, None);
+        let branch = Branch::new(site, &manifest, info, &point, None);
         let (target, states) = (&branch.target, &branch.states);
         let store = match tails.contains(info.id) {
             true => NodeStore::create_released(target, states)?,
@@ -206,7 +202,7 @@ fn create_nodes(
         nodes.push(Arc::new(branch.node(store)));
     }
     image.commit()?;
-    Ok((manifest, nodes, seed))
+    Ok((manifest, nodes, point))
 }
 
 /// Removes the files of a failed restore, so that the directory can be used again.

@@ -16,14 +16,14 @@ use std::time::{Duration, Instant};
 use aurora_os::error::{Error, Result};
 use aurora_os::util::clock::{retention_clock_us, wall_us};
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, Volume};
+use aurora_proto::{Manifest, TimelineRef, Volume};
 use aurora_volume::meta::KEPT_KEY;
 use aurora_volume::meta::manifest_store::WINDOW_KEY;
 use aurora_volume::options::check_window;
 use aurora_volume::storage::edit_error;
 use serde::{Deserialize, Serialize};
 
-use crate::timeline::lookup::{Target, TimelineRef, history_of, unknown_snapshot};
+use crate::timeline::lookup::{Target, unknown_snapshot};
 use crate::timeline::space_budget::{
     CONFIGURED_WINDOW_DIVISOR, DEFAULT_WINDOW_DIVISOR, SpaceBudget,
 };
@@ -116,7 +116,7 @@ impl Timeline {
         let (timeline_ref, lsn) = self.resolve(manifest, to, use_earliest)?;
         let from = self.volume.vdl();
         let to_us =
-            self.time_of_commit_or_snapshot(manifest, lsn, history_of(manifest, &timeline_ref))?;
+            self.time_of_commit_or_snapshot(manifest, lsn, manifest.timeline(&timeline_ref))?;
         let from_us = self.time_of(from, &manifest.history)?;
         let done = |epoch| Backtracked {
             epoch,
@@ -143,11 +143,12 @@ impl Timeline {
         let mut next = edited
             .map_err(edit_error)?
             .with_complete(self.storage.link.complete_nodes());
-        let complete_nodes = self.complete_nodes_of(manifest, &timeline_ref);
-        if let (TimelineRef::Abandoned(past), []) = (&timeline_ref, &complete_nodes[..]) {
-            return Err(self
-                .volume
-                .abandoned_timeline_unavailable(&manifest.abandoned[*past]));
+        let mut complete_nodes = Vec::new();
+        if let TimelineRef::Abandoned(past) = timeline_ref {
+            let past = &manifest.abandoned[past];
+            let holders = manifest.holders_of(past, &self.storage.link.available_nodes(manifest));
+            let unavailable = || self.volume.abandoned_timeline_unavailable(past);
+            complete_nodes.extend(holders.ok_or_else(unavailable)?);
         }
         // A distributed cluster takes one more epoch for its recovery.
         let epoch = next.epoch + u64::from(self.storage.remote.is_some());
@@ -222,7 +223,7 @@ impl Timeline {
         self.check_clock();
         let manifest = self.storage.manifest();
         let (timeline_ref, lsn) = self.resolve(&manifest, target, false)?;
-        let history = history_of(&manifest, &timeline_ref);
+        let history = manifest.timeline(&timeline_ref);
         Ok((
             lsn,
             self.time_of_commit_or_snapshot(&manifest, lsn, history)?,

@@ -8,15 +8,12 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use aurora_control::backup::branched;
+use aurora_control::branch::{BranchPoint, Parent};
 use aurora_os::error::{Error, Result};
 use aurora_os::io::parallel::parallel_outcomes;
 use aurora_os::util::random::random_u64;
-use aurora_page::{Lsn, VolumeId};
-use aurora_proto::{
-    ClusterId, CopyState, Manifest, Membership, NewCluster, NodeId, NodeInfo, Volume, WriterStart,
-};
-use aurora_redo::{History, PgId};
+use aurora_page::VolumeId;
+use aurora_proto::{ClusterId, CopyState, Manifest, NodeInfo, TimelineRef, Volume, WriterStart};
 use aurora_store::{Fork, ForkTarget, NodeStore, StoreError, fork_linked};
 use aurora_volume::meta::manifest_store::{DirMetaStore, INHERITED_KEYS};
 use aurora_volume::meta::{layout, mounts, wal_layout};
@@ -30,22 +27,11 @@ use crate::startup::create::{
     assign_wals, begin, make_directories, make_logs, write_creation_marker,
 };
 use crate::startup::open::{Opened, check_empty, clear_unfinished};
-use crate::timeline::lookup::{Target, TimelineRef, history_of};
+use crate::timeline::lookup::Target;
 use crate::timeline::{Timeline, kept};
 
 /// A parent with this many unflushed bytes is flushed before it is cloned on disk.
 const FLUSHED_FIRST_BYTES: u64 = 1 << 20;
-
-/// The starting point of a clone.
-pub(crate) struct Seed {
-    pub(crate) history: History,
-    pub(crate) at: Lsn,
-    /// For each group, the LSN of its last record in the clone. A higher LSN is also valid if the group has no record
-    /// in between.
-    pub(crate) tails: Vec<Lsn>,
-    /// The alternative sets of parent nodes to clone from. The nodes of each set together hold all records up to `at`.
-    pub(crate) sources: Vec<CoveringSet>,
-}
 
 impl Timeline {
     pub(crate) fn fork(
@@ -63,7 +49,7 @@ impl Timeline {
         }
         let meta = self.storage.meta.lock();
         let parent = &meta.manifest;
-        let mut seed = self.seed(parent, at)?;
+        let (point, mut sources) = self.branch_point(parent, at)?;
         if let Some(path) = &options.path
             && self.storage.in_memory
         {
@@ -74,19 +60,25 @@ impl Timeline {
         check_new(&site, options)?;
         write_creation_marker(&site, options)?;
         site.defer_syncs(options);
-        let mut manifest = clone_manifest(&site, options, parent, &seed)?;
+        let mut manifest = clone_manifest(&site, options, parent, &point)?;
         aurora_backup::record_clone(&mut manifest);
-        if seed.at == self.volume.vdl() {
+        if point.at == self.volume.vdl() {
             kept::inherit(&mut manifest, parent);
         }
         site.unlock(options, &manifest)?;
         let parent_links = match &options.path {
             Some(_) => None,
-            None => self.prepare_links(&mut seed.sources)?,
+            None => self.prepare_links(&mut sources)?,
         };
         let in_memory = options.path.is_none();
-        let nodes = fork_nodes(&site, &manifest, &seed, in_memory, parent_links.as_ref())?;
-        begin_branch(site, manifest, nodes, &seed, parent_links)
+        let nodes = fork_nodes(
+            &site,
+            &manifest,
+            (&point, &sources),
+            in_memory,
+            parent_links.as_ref(),
+        )?;
+        begin_branch(site, manifest, nodes, &point, parent_links)
     }
 
     /// Rejects a clone inside its parent's directory, where it would be deleted with the parent.
@@ -149,35 +141,26 @@ impl Timeline {
         ))
     }
 
-    fn seed(&self, parent: &Manifest, at: Option<&Target>) -> Result<Seed> {
-        let (timeline_ref, lsn) = self.resolve_or_latest(parent, at)?;
-        let known = self.complete_nodes_of(parent, &timeline_ref);
-        let mut tails = Vec::with_capacity(parent.pgs.len());
-        for pg in (0..parent.pgs.len() as u32).map(PgId) {
-            let tail = self.volume.tail(pg);
-            tails.push(match timeline_ref {
-                TimelineRef::Abandoned(_) => lsn,
-                _ => tail.min(lsn),
-            });
-        }
-        let has = |node: &Arc<Node>, pg: PgId| match timeline_ref {
-            TimelineRef::Abandoned(_) => known.contains(&node.id()) && node.holds(pg),
-            _ => self.storage.scl(node, pg) >= tails[pg.0 as usize],
+    /// The point to clone, and the alternative sets of nodes to clone from.
+    fn branch_point(
+        &self,
+        parent: &Manifest,
+        at: Option<&Target>,
+    ) -> Result<(BranchPoint, Vec<CoveringSet>)> {
+        let (on, lsn) = self.resolve_or_latest(parent, at)?;
+        let nodes = Parent {
+            manifest: parent,
+            tail: &|pg| self.volume.tail(pg),
+            available: &self.storage.link.available_nodes(parent),
+            full: &self.storage.full(),
+            id_and_floor: |node| (node.id(), node.store.floor()),
+            scl: |node, pg| node.scl(pg),
         };
-        let sources = self.storage.covers(&self.storage.full(), tails.len(), has);
-        if sources.is_empty() {
-            return Err(match timeline_ref {
-                TimelineRef::Abandoned(past) => self
-                    .volume
-                    .abandoned_timeline_unavailable(&parent.abandoned[past]),
-                _ => self.volume.quorum_lost(),
-            });
-        }
-        Ok(Seed {
-            history: history_of(parent, &timeline_ref).clone(),
-            at: lsn,
-            tails,
-            sources,
+        nodes.branch_point(&on, lsn).ok_or_else(|| match on {
+            TimelineRef::Abandoned(past) => {
+                (self.volume).abandoned_timeline_unavailable(&parent.abandoned[past])
+            }
+            _ => self.volume.quorum_lost(),
         })
     }
 }
@@ -214,9 +197,9 @@ pub(crate) fn clone_manifest(
     site: &Site,
     options: &OpenOptions,
     parent: &Manifest,
-    seed: &Seed,
+    point: &BranchPoint,
 ) -> Result<Manifest> {
-    let mut manifest = branch_manifest(options, parent, seed, make_directories(site, options)?)?;
+    let mut manifest = branch_manifest(options, parent, point, make_directories(site, options)?)?;
     let wal = options.wal.or(wal_layout::chosen_mode(parent));
     assign_wals(site, options, &mut manifest, wal)?;
     mounts::note_all(&mut manifest, &*site.disk, &site.dir);
@@ -227,7 +210,7 @@ pub(crate) fn clone_manifest(
 pub(crate) fn branch_manifest(
     options: &OpenOptions,
     parent: &Manifest,
-    seed: &Seed,
+    point: &BranchPoint,
     nodes: Vec<NodeInfo>,
 ) -> Result<Manifest> {
     let mut config = parent.config.clone();
@@ -242,35 +225,11 @@ pub(crate) fn branch_manifest(
         ));
     }
     config.extend(options.encryption.first_settings());
-    config.extend(super::doubtful_times::inherited(parent, seed.at));
-    let holders: Vec<NodeId> = nodes.iter().map(|node| node.id).collect();
-    let mut manifest = Manifest::create(NewCluster {
-        cluster: ClusterId(u128::from(random_u64()?) << 64 | u128::from(random_u64()?)),
-        origin: VolumeId(random_u64()?.max(1)),
-        region: options
-            .region
-            .clone()
-            .unwrap_or_else(|| parent.region.clone()),
-        page_bytes: parent.page_bytes,
-        segment_pages: parent.segment_pages,
-        window: parent.window,
-        nodes,
-        config,
-        created_us: parent.created_us,
-    });
-    // Start above the parent's epoch, because the inherited blobs must have earlier epochs than the clone.
-    manifest.epoch = parent.epoch + 1;
-    // Take the highest GC horizon of the manifest and the source nodes. A node's horizon can be the higher one if the
-    // parent is itself a clone of an older point in time.
-    let sources = seed.sources.iter().flatten();
-    let floors = sources.map(|node| node.store.floor());
-    let (floor, window) = (
-        floors.fold(parent.collection_floor, Lsn::max),
-        parent.window,
-    );
-    manifest.history = branched(&seed.history, seed.at, floor, manifest.origin, window);
-    manifest.pgs = vec![Membership::new(1, holders); parent.pgs.len()];
-    manifest.collection_floor = parent.collection_floor.min(seed.at);
+    config.extend(super::doubtful_times::inherited(parent, point.at));
+    let cluster = ClusterId(u128::from(random_u64()?) << 64 | u128::from(random_u64()?));
+    let mut manifest = point.manifest(parent, (cluster, VolumeId(random_u64()?.max(1))), nodes);
+    manifest.config = config;
+    manifest.region = options.region.clone().unwrap_or(manifest.region);
     Ok(match options.tails.unwrap_or(!parent.tails().is_empty()) {
         true => manifest.with_tails(),
         false => manifest,
@@ -280,7 +239,7 @@ pub(crate) fn branch_manifest(
 fn fork_nodes(
     site: &Site,
     manifest: &Manifest,
-    seed: &Seed,
+    (point, sources): (&BranchPoint, &[CoveringSet]),
     in_memory: bool,
     parent_links: Option<&CloneLinks>,
 ) -> Result<Vec<Arc<Node>>> {
@@ -289,11 +248,11 @@ fn fork_nodes(
     };
     let (infos, tails) = (manifest.nodes.iter(), manifest.tails());
     let (log_only, branches): (Vec<Branch<'_>>, Vec<Branch<'_>>) = infos
-        .map(|info| Branch::new(site, manifest, info, seed, blobs(info)))
+        .map(|info| Branch::new(site, manifest, info, point, blobs(info)))
         .partition(|branch| tails.contains(branch.info.id));
     let forks: Vec<Fork<'_>> = branches
         .iter()
-        .zip(seed.sources.iter().cycle())
+        .zip(sources.iter().cycle())
         .map(|(branch, sources)| Fork {
             sources: sources.iter().map(|node| &*node.store).collect(),
             target: &branch.target,
@@ -346,7 +305,7 @@ impl<'a> Branch<'a> {
         site: &Site,
         manifest: &'a Manifest,
         info: &'a NodeInfo,
-        seed: &Seed,
+        point: &BranchPoint,
         blobs: Option<PathBuf>,
     ) -> Branch<'a> {
         let target = ForkTarget {
@@ -360,7 +319,7 @@ impl<'a> Branch<'a> {
             manifest,
             info,
             target,
-            states: manifest.branch_states(info.id, seed.at, &seed.tails),
+            states: manifest.branch_states(info.id, point.at, &point.tails),
         }
     }
 
@@ -377,12 +336,12 @@ pub(crate) fn begin_branch(
     site: Site,
     manifest: Manifest,
     nodes: Vec<Arc<Node>>,
-    seed: &Seed,
+    point: &BranchPoint,
     parent_links: Option<CloneLinks>,
 ) -> Result<Opened> {
     let devices = make_logs(&site, &manifest)?;
     let meta = begin(&site, &manifest)?;
-    let writer = WriterStart::of_branch(&manifest, seed.at, &seed.tails, BYTES_IN_FLIGHT_MAX);
+    let writer = WriterStart::of_branch(&manifest, point.at, &point.tails, BYTES_IN_FLIGHT_MAX);
     Ok(Opened {
         parent_links,
         ..Opened::new(site, meta, manifest, writer, nodes, devices)

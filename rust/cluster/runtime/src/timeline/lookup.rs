@@ -6,7 +6,7 @@ use aurora_node::CommitQuery;
 use aurora_os::error::{Error, Result};
 use aurora_os::util::clock::{utc, wall_us};
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, Membership, NodeId, Volume};
+use aurora_proto::{Manifest, TimelineRef, Volume};
 use aurora_redo::History;
 use aurora_store::CommitPoint;
 use serde::{Deserialize, Serialize};
@@ -21,15 +21,6 @@ pub enum Target {
     /// The newest commit at or below an LSN, on the current timeline or an abandoned one.
     Lsn(Lsn),
     /// The commit of a snapshot.
-    Snapshot(String),
-}
-
-/// The timeline that holds a point in time.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum TimelineRef {
-    Current,
-    Abandoned(usize),
-    /// Only the named snapshot retains the point.
     Snapshot(String),
 }
 
@@ -50,10 +41,7 @@ impl Timeline {
             Target::Snapshot(name) => {
                 let found = self.storage.key.snapshot(manifest, name);
                 let found = found.ok_or_else(|| unknown_snapshot(name))?;
-                Ok((
-                    timeline_of_snapshot(manifest, &found.history, found.lsn, &found.name),
-                    found.lsn,
-                ))
+                Ok((manifest.timeline_of(found), found.lsn))
             }
         }
     }
@@ -83,7 +71,7 @@ impl Timeline {
         // Even in a period of unreliable timestamps, accept a time that exactly matches a commit's timestamp.
         match found {
             Ok((timeline_ref, lsn))
-                if self.time_of(lsn, history_of(manifest, &timeline_ref))? == time_us =>
+                if self.time_of(lsn, manifest.timeline(&timeline_ref))? == time_us =>
             {
                 Ok((timeline_ref, lsn))
             }
@@ -173,33 +161,6 @@ impl Timeline {
                 Ok((TimelineRef::Current, lsn))
             }
             _ => Ok((timeline_ref, lsn)),
-        }
-    }
-
-    /// The nodes that hold all of an abandoned timeline: those that were complete at the backtrack and have not been
-    /// rebuilt since. Empty unless they cover every group.
-    pub(crate) fn complete_nodes_of(
-        &self,
-        manifest: &Manifest,
-        timeline_ref: &TimelineRef,
-    ) -> Vec<NodeId> {
-        let TimelineRef::Abandoned(past) = timeline_ref else {
-            return Vec::new();
-        };
-        let complete = &manifest.abandoned[*past].complete;
-        let available = self.storage.link.available_nodes(manifest).into_iter();
-        let same = available.filter(|node| complete.contains(node));
-        let complete_nodes: Vec<NodeId> = same.map(|(id, _)| id).collect();
-        // Require a full copy in each group, because log-only copies cannot serve pages.
-        let stores_pages = |id: &NodeId| !self.volume.is_tail(*id);
-        let is_present = |pg: &Membership| {
-            complete_nodes
-                .iter()
-                .any(|id| stores_pages(id) && pg.holds(*id))
-        };
-        match manifest.pgs.iter().all(is_present) {
-            true => complete_nodes,
-            false => Vec::new(),
         }
     }
 
@@ -298,35 +259,6 @@ impl Timeline {
         self.storage
             .link
             .find_commit(CommitQuery::AtLsn(lsn), history)
-    }
-}
-
-/// The current or abandoned timeline that still holds a snapshot's LSN, or else the snapshot itself.
-fn timeline_of_snapshot(
-    manifest: &Manifest,
-    history: &History,
-    lsn: Lsn,
-    name: &str,
-) -> TimelineRef {
-    let on = |other: &History| other.common_prefix(history) >= lsn;
-    if on(&manifest.history) && lsn >= manifest.collection_floor {
-        return TimelineRef::Current;
-    }
-    let past = manifest.abandoned.iter().position(|past| on(&past.history));
-    match past.filter(|_| !on(&manifest.history) && lsn >= manifest.collection_floor) {
-        Some(index) => TimelineRef::Abandoned(index),
-        None => TimelineRef::Snapshot(name.into()),
-    }
-}
-
-/// The timeline that `timeline_ref` refers to.
-pub(crate) fn history_of<'m>(manifest: &'m Manifest, timeline_ref: &TimelineRef) -> &'m History {
-    match timeline_ref {
-        TimelineRef::Current => &manifest.history,
-        TimelineRef::Abandoned(past) => &manifest.abandoned[*past].history,
-        TimelineRef::Snapshot(name) => manifest
-            .snapshot(name)
-            .map_or(&manifest.history, |snapshot| &snapshot.history),
     }
 }
 

@@ -19,9 +19,10 @@
 
 use std::collections::BTreeSet;
 
-use aurora_page::{Lsn, VolumeId, inject_bug, mark};
+use aurora_page::{Lsn, inject_bug, mark};
 use aurora_redo::{History, Interval};
 
+mod catalog;
 pub mod driver;
 pub mod manifest;
 mod pending_deletions;
@@ -29,7 +30,8 @@ mod restore;
 mod upload;
 pub mod uploader;
 
-pub use restore::{CommitSearch, RestoreObjects};
+pub use catalog::{BadTarget, Catalog, FindError, ResolvedTarget, RestoreAt};
+pub use restore::RestoreObjects;
 pub use upload::{
     NodeIncarnation, covered, first_base, has_abandoned_timelines, is_whole, known_histories,
     log_from, needs_new_base, next_available_range, pinned, upto,
@@ -298,13 +300,6 @@ pub fn era_at(eras: &[Era], time_us: i64) -> Option<&Era> {
     eras.iter().rev().find(holds).or_else(|| eras.first())
 }
 
-/// The timeline of a clone or restore that branches at `at`, on nodes with GC horizon `floor`. New LSNs start above the
-/// horizon, or reads of the new volume's own commits would be below it.
-pub fn branched(history: &History, at: Lsn, floor: Lsn, origin: VolumeId, window: u64) -> History {
-    inject_bug!(BranchBelowGcHorizon => let floor = Lsn::NONE);
-    history.branch_past(at, floor, origin, window)
-}
-
 /// Whether a backup that reaches back to `oldest_us` overlaps the era.
 pub fn is_era_restorable(era: &Era, oldest_us: i64) -> bool {
     era.until_us.is_none_or(|until| until >= oldest_us)
@@ -399,6 +394,8 @@ pub fn select_retained(
 
 #[cfg(test)]
 mod tests {
+    use aurora_page::VolumeId;
+
     use super::*;
 
     const A: VolumeId = VolumeId(7);
@@ -579,17 +576,6 @@ mod tests {
         assert_eq!(of(std::slice::from_ref(&after), 300), Ok(only(vec![])));
         after.histories.truncate(1);
         assert_eq!(of(&[after], 250), Err(MissingPart::Log(Lsn(100), Lsn(250))));
-    }
-
-    /// A clone or restore of a snapshot that is below the GC horizon by more than the LSN allocation limit must still
-    /// assign LSNs above the horizon, or nothing could be read.
-    #[test]
-    fn a_branch_starts_above_the_gc_horizon() {
-        let history = History::new(A).clip(Lsn(25));
-        let branch = branched(&history, Lsn(25), Lsn(500), VolumeId(9), 100);
-        assert!(branch.next_after(Lsn(25)) > Some(Lsn(500)), "{branch}");
-        let near = branched(&history, Lsn(25), Lsn(20), VolumeId(9), 100);
-        assert_eq!(near, history.branch(Lsn(25), VolumeId(9), 100));
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub struct RestoreObjects<'c> {
 
 impl<'c> RestoreObjects<'c> {
     /// Looks up the manifest entries that `parts` refers to.
-    pub fn of(manifest: &'c BackupManifest, parts: &RestoreParts) -> RestoreObjects<'c> {
+    pub(super) fn of(manifest: &'c BackupManifest, parts: &RestoreParts) -> RestoreObjects<'c> {
         RestoreObjects {
             base: &manifest.bases[parts.base],
             log: parts.ranges.iter().map(|i| &manifest.log[*i]).collect(),
@@ -64,7 +64,7 @@ fn layer_number(name: &str) -> Option<(u64, bool)> {
 }
 
 /// Resolves a target time or LSN to a commit.
-pub struct CommitSearch<'a> {
+pub(super) struct CommitSearch<'a> {
     /// The backup.
     pub manifest: &'a BackupManifest,
     /// The planning metadata of each base backup, in the order of `manifest.bases`.
@@ -78,7 +78,7 @@ pub struct CommitSearch<'a> {
 impl CommitSearch<'_> {
     /// Finds the newest commit at or before the target. If the backup cannot determine it, the inner `Err` holds the
     /// LSN after which commits are missing. `commits_of` reads the commits in an object.
-    pub async fn newest<E>(
+    pub(super) async fn newest<E>(
         &self,
         commits_of: impl AsyncFn(&str) -> Result<Vec<CommitPoint>, E>,
     ) -> Result<Result<CommitPoint, Lsn>, E> {

@@ -9,10 +9,12 @@
 
 pub(crate) mod block_check;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_control::backup::RestoreObjects;
 use aurora_control::backup::driver::LogRange;
 use aurora_page::{Lsn, PageId, VolumeId, crc32c, inject_bug};
 use aurora_proto::CopyState;
@@ -224,6 +226,24 @@ pub enum NodeFile {
 }
 
 impl NodeFile {
+    /// The files of a restore, each with the name of its object, in download order.
+    pub fn of_restore(wanted: &RestoreObjects<'_>) -> Result<Vec<(NodeFile, String)>, String> {
+        let layers = wanted.layers()?.into_iter();
+        let mut files =
+            Vec::from_iter(layers.map(|(number, name)| (NodeFile::Layer(number), name)));
+        for name in wanted.blobs() {
+            let id = (name.strip_prefix("blob/")).and_then(|id| u128::from_str_radix(id, 16).ok());
+            let id = id.ok_or_else(|| format!("invalid blob name {name:?} in the manifest"))?;
+            files.push((NodeFile::Blob(BlobId(id)), name));
+        }
+        // Download the newest log first: the source soon merges and deletes those ranges, while older ranges and bases
+        // last longer.
+        files.sort_by_cached_key(|(_, name)| {
+            Reverse(name.starts_with("log/").then(|| name.clone()))
+        });
+        Ok(files)
+    }
+
     /// The file's path, given the node's directory.
     pub fn path(self, dir: &Path) -> PathBuf {
         match self {

@@ -18,11 +18,11 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Waker};
 
-use aurora_control::backup as decide;
 use aurora_control::backup::manifest::{
     BackupManifest, ObjectEntry, manifest_name, manifest_number,
 };
 use aurora_control::backup::uploader::Rules;
+use aurora_control::backup::{self as decide, RestoreAt};
 use aurora_page::Lsn;
 use aurora_redo::History;
 use mailbox::{Mailbox, TaskRequest};
@@ -488,7 +488,7 @@ impl Simulation {
         }
         let dice = backup.rng.below(10);
         let target = match dice {
-            0..2 => Target::Latest,
+            0..2 => (RestoreAt::Latest, None),
             _ if restore_points.is_empty() => return,
             dice => {
                 let abandoned: Vec<_> = restore_points
@@ -508,10 +508,11 @@ impl Simulation {
     }
 
     fn target_of(&self, point: RestorePoint, by_time: bool) -> Target {
+        let promised = Some((point.history, point.lsn));
         match point.snapshot {
-            Some(name) => Target::Snapshot(name),
-            None if by_time => Target::Time(point.time_us, point.lsn),
-            None => Target::Promised(point.history, point.lsn),
+            Some(name) => (RestoreAt::Snapshot(name), None),
+            None if by_time => (RestoreAt::Time(point.time_us), promised),
+            None => (RestoreAt::Lsn(point.lsn), promised),
         }
     }
 
@@ -573,7 +574,7 @@ impl Simulation {
                 // Test points on abandoned timelines first.
                 restore_points.sort_by_key(|point| present.includes(&point.history));
                 restore_points.truncate(RESTORES_AT_END);
-                self.begin_restore(Target::Latest);
+                self.begin_restore((RestoreAt::Latest, None));
                 for (number, point) in restore_points.into_iter().enumerate() {
                     let target = self.target_of(point, number.is_multiple_of(2));
                     self.begin_restore(target);

@@ -1,15 +1,18 @@
-//! A point-in-time restore from the newest backup manifest. Truncated and timed-out downloads are retried.
+//! Downloads the objects of a restore, as the production [`Catalog`] chooses them, and checks its refusals. Truncated
+//! and timed-out downloads are retried.
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use aurora_control::backup::driver::{Failure, Fault, ObjectReader, newest};
 use aurora_control::backup::manifest::{BackupManifest, ObjectEntry};
 use aurora_control::backup::{
-    self as decide, BaseFacts, CommitSearch, MissingPart, RestoreObjects,
+    BadTarget, Catalog, FindError, MissingPart, RestoreAt, RestoreObjects,
 };
+use aurora_control::branch::BranchPoint;
 use aurora_page::Lsn;
-use aurora_redo::{BlobId, CommitPoint, History};
+use aurora_proto::Manifest;
+use aurora_redo::{CommitPoint, History};
+use aurora_store::NodeFile;
 
 use super::mailbox::Mailbox;
 use super::owner::SALT_BYTES;
@@ -17,41 +20,25 @@ use super::owner::SALT_BYTES;
 /// The maximum number of attempts for one object.
 const TRIES: usize = 6;
 
-/// The point in time to restore.
-#[derive(Clone, Debug)]
-pub enum Target {
-    /// The latest restorable commit.
-    Latest,
-    /// A commit that was restorable once, and must stay so for the retention period.
-    Promised(History, Lsn),
-    /// A commit time, and the LSN to which it must resolve.
-    Time(i64, Lsn),
-    /// A named snapshot.
-    Snapshot(String),
-}
+/// The point in time to restore. For a time or an LSN, also the commit to which it must resolve: one that was
+/// restorable once, and must stay so for the retention period.
+pub(super) type Target = (RestoreAt, Option<(History, Lsn)>);
 
 /// The data that a restore has downloaded.
 pub(super) struct Restored {
     /// A description of the restore, for the trace.
     pub why: String,
-    /// The restored timeline.
-    pub history: History,
-    /// The LSN of the restored commit.
-    pub lsn: Lsn,
-    /// Layer files by number.
-    pub layers: BTreeMap<u64, Vec<u8>>,
-    /// Blob files.
-    pub blobs: BTreeMap<BlobId, Vec<u8>>,
-    /// The GC horizon of the base backup.
-    pub floor: Lsn,
-    /// The base backup's last commit at or below that horizon.
+    pub parent: Manifest,
+    pub point: BranchPoint,
+    /// The base backup's last commit at or below its GC horizon.
     pub floor_commit: Option<CommitPoint>,
+    pub files: Vec<(NodeFile, Vec<u8>)>,
 }
 
 /// A restore that has read its manifest.
 struct Restore<'a> {
     mailbox: &'a Mailbox,
-    manifest: BackupManifest,
+    catalog: Catalog,
     why: String,
     begun_us: u64,
     delete_after_us: u64,
@@ -60,13 +47,17 @@ struct Restore<'a> {
 /// Restores `target` and compares the result with the model.
 pub(super) async fn restore(mailbox: Rc<Mailbox>, target: Target, delete_after_us: u64) {
     let begun_us = mailbox.now_us.get();
-    let Some(manifest) = read_newest(&mailbox).await else {
+    // A manifest with an invalid timeline has failed the run when it was published.
+    let Some(Ok(catalog)) = read_newest(&mailbox).await.map(Catalog::new) else {
         return;
     };
     let restore = Restore {
         mailbox: &mailbox,
-        why: format!("restore of manifest {} to {target:?}", manifest.number),
-        manifest,
+        why: format!(
+            "restore of manifest {} to {target:?}",
+            catalog.manifest.number
+        ),
+        catalog,
         begun_us,
         delete_after_us,
     };
@@ -86,86 +77,77 @@ async fn read_newest(mailbox: &Mailbox) -> Option<BackupManifest> {
 
 impl Restore<'_> {
     async fn read(&self, target: &Target) -> Option<Restored> {
-        let manifest = &self.manifest;
-        let (bases, ranges) = (
-            self.ok_or_fail(manifest.base_facts())?,
-            manifest.range_facts(),
-        );
-        let (history, lsn) = self.find(&bases, target).await?;
-        let parts = decide::parts(&bases, &ranges, &history, lsn);
-        let parts = parts.map_err(|lacks| self.report_missing_part(&history, lsn, lacks));
-        let wanted = RestoreObjects::of(manifest, &parts.ok()?);
-        let (mut layers, mut blobs) = (BTreeMap::new(), BTreeMap::new());
-        for (number, name) in self.ok_or_fail(wanted.layers())? {
-            layers.insert(number, self.fetch(&name).await?);
+        let (history, at) = self.resolve(target).await?;
+        let wanted = self.objects(&history, at)?;
+        let mut files = Vec::new();
+        for (file, name) in self.ok_or_fail(NodeFile::of_restore(&wanted))? {
+            let salt = SALT_BYTES * usize::from(matches!(file, NodeFile::Blob(_)));
+            files.push((
+                file,
+                self.fetch(&name).await?.into_iter().skip(salt).collect(),
+            ));
         }
-        for name in wanted.blobs() {
-            let id = self.ok_or_fail(u128::from_str_radix(name.trim_start_matches("blob/"), 16))?;
-            let salted = self.fetch(&name).await?;
-            blobs.insert(BlobId(id), salted.into_iter().skip(SALT_BYTES).collect());
-        }
+        let parent = self.ok_or_fail(self.catalog.parent(&wanted))?;
         Some(Restored {
             why: self.why.clone(),
-            history,
-            lsn,
-            layers,
-            blobs,
-            floor: Lsn(wanted.base.floor),
+            point: BranchPoint::of_files(&parent, history, at),
+            parent,
             floor_commit: wanted.base.floor_commit(),
+            files,
         })
     }
 
-    /// Resolves a target to a timeline and commit LSN. `None` if the backup does not offer it.
-    async fn find(&self, bases: &[BaseFacts], target: &Target) -> Option<(History, Lsn)> {
-        let (manifest, eras) = (&self.manifest, self.ok_or_fail(self.manifest.eras())?);
-        match *target {
-            Target::Latest if bases.is_empty() => None,
-            Target::Latest => Some((eras.last()?.history.clone(), Lsn(manifest.restorable.lsn))),
-            Target::Promised(ref history, lsn) => Some((history.clone(), lsn)),
-            Target::Snapshot(ref name) => {
-                let snapshot = manifest.snapshots.iter().find(|s| s.name == *name)?;
-                let (history, lsn) = (
-                    self.ok_or_fail(snapshot.history.history())?,
-                    Lsn(snapshot.lsn),
-                );
-                // A snapshot is not restorable until the uploaded log covers its LSN.
-                (lsn <= manifest.covered()).then_some((history, lsn))
-            }
-            Target::Time(time_us, lsn) => {
-                let era = decide::era_at(&eras, time_us).ok_or("no History is of that time");
-                let history = &self.ok_or_fail(era)?.history;
-                let wanted = &|commit: &CommitPoint| commit.time_us <= time_us;
-                let search = CommitSearch {
-                    manifest,
-                    bases,
-                    history,
-                    wanted,
-                };
-                let commits_of = async |name: &str| {
-                    let file = self.fetch(name).await.ok_or(())?;
-                    self.ok_or_fail(aurora_store::commits_in(&file)).ok_or(())
-                };
-                let found = search.newest(commits_of).await.ok()?;
-                let found = found
-                    .map_err(|end| {
-                        self.report_missing_part(history, lsn, MissingPart::Log(end, lsn))
-                    })
-                    .ok()?;
-                let wrong = format!("expected commit {lsn}, found {} of {history}", found.lsn);
-                self.ok_or_fail(
-                    (found.lsn == lsn)
-                        .then(|| (history.clone(), lsn))
-                        .ok_or(wrong),
-                )
-            }
+    /// Resolves a target, and checks that it gives the promised commit. `None` if the backup does not offer it.
+    async fn resolve(&self, (at, promised): &Target) -> Option<(History, Lsn)> {
+        if let Some((history, lsn)) = promised {
+            self.objects(history, *lsn)?;
         }
+        let commits_of = async |name: &str| {
+            let file = self.fetch(name).await;
+            let commits = file.and_then(|it| self.ok_or_fail(aurora_store::commits_in(&it)));
+            commits.ok_or("an object is unreadable")
+        };
+        let now_us = self.mailbox.clock_us.get();
+        let found = self.catalog.resolve(at, now_us, &commits_of).await;
+        match (found, promised) {
+            (Ok(found), Some((_, lsn))) if found.lsn != *lsn => {
+                let (got, history) = (found.lsn, found.history);
+                self.ok_or_fail(Err(format!(
+                    "expected commit {lsn}, found {got} of {history}"
+                )))
+            }
+            // A snapshot is not restorable until the uploaded log covers its LSN.
+            (Ok(found), None) if found.lsn > self.catalog.manifest.covered() => None,
+            (Ok(found), _) => Some((found.history, found.lsn)),
+            (Err(FindError::Read(_)), _) => None,
+            (
+                Err(FindError::NoBase | FindError::Target(BadTarget::UnknownSnapshot { .. })),
+                None,
+            ) => None,
+            // The window of times begins at a base of the current timeline. An earlier commit must still restore.
+            (Err(FindError::Target(BadTarget::TimeOutsideWindow { time_us, window_us })), _)
+                if time_us < *window_us.start() =>
+            {
+                promised.clone()
+            }
+            (Err(FindError::UnknownCommits(end)), Some((history, lsn))) => {
+                self.report_missing_part(history, *lsn, MissingPart::Log(end, *lsn));
+                None
+            }
+            (Err(error), _) => self.ok_or_fail(Err(error)),
+        }
+    }
+
+    fn objects(&self, history: &History, lsn: Lsn) -> Option<RestoreObjects<'_>> {
+        let wanted = self.catalog.objects(history, lsn);
+        (wanted.map_err(|lacks| self.report_missing_part(history, lsn, lacks))).ok()
     }
 
     /// Reports a missing base or log range to the checker.
     fn report_missing_part(&self, history: &History, lsn: Lsn, lacks: MissingPart) {
-        let why = &self.why;
-        let bases = Vec::from_iter(self.manifest.bases.iter().map(|it| it.floor..it.lsn));
-        let log = Vec::from_iter(self.manifest.log.iter().map(|it| it.from..it.to));
+        let (why, manifest) = (&self.why, &self.catalog.manifest);
+        let bases = Vec::from_iter(manifest.bases.iter().map(|it| it.floor..it.lsn));
+        let log = Vec::from_iter(manifest.log.iter().map(|it| it.from..it.to));
         let what = format!(
             "[backup] {why}: {lsn} of {history} cannot be restored: {lacks:?}; bases {bases:?}, log {log:?}"
         );
@@ -184,7 +166,7 @@ impl Restore<'_> {
 
     /// Downloads an object. Reports a missing or corrupt one to the checker.
     async fn fetch(&self, name: &str) -> Option<Vec<u8>> {
-        let entry = self.manifest.objects.get(name);
+        let entry = self.catalog.manifest.objects.get(name);
         let entry: ObjectEntry = self
             .ok_or_fail(entry.ok_or(format!("{name} has no entry")))?
             .clone();

@@ -1,4 +1,4 @@
-//! Simulates clones of the volume and of other clones. The production code forks each from a node's layers.
+//! Simulates clones of the volume and of other clones. The production code chooses its nodes, and forks it from them.
 //!
 //! An on-disk clone hard-links its source's files on the same machine. An in-memory clone shares the open files, and
 //! keeps only links to blobs on disk.
@@ -11,15 +11,17 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_control::branch::{BranchPoint, Parent};
+use aurora_node::Node;
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, NodeId};
-use aurora_redo::History;
+use aurora_proto::{Manifest, NodeId, NodeSet, TimelineRef};
 use aurora_store::{MemDisk, StoreError};
 use volume::{ClosedVolume, CompareError, Seed, Site, Volume};
 
 use crate::env::rng::Rng;
 use crate::simulation::Simulation;
 use crate::storage::machine::{Machine, node_dir};
+use crate::writer::backtrack::pick_timeline;
 
 mod volume;
 
@@ -137,32 +139,40 @@ impl Simulation {
 
     /// Clones the volume at a random commit of any retained timeline.
     fn clone_volume(&mut self, clones: &mut Clones) {
-        let Some((latest, history, at)) = self.pick_commit(&mut clones.rng) else {
+        let Some((parent, vdl)) = self.as_open() else {
             return;
         };
-        let mut sources = self.nodes_with_timeline(&latest, &history, at);
-        clones.rng.shuffle(&mut sources);
-        let Some(node) = sources.first().copied() else {
+        let picked = pick_timeline(&mut clones.rng, &parent);
+        let Some((on, at)) = self.pick_point(&mut clones.rng, (&parent, vdl), &picked, usize::MAX)
+        else {
             return;
         };
-        let latest_pages = self.model.pages();
-        let latest_pages = latest_pages.map(|page| (page, self.model.content(page, at, &history)));
+        let mut machines = Vec::from_iter(0..self.machines.len());
+        clones.rng.shuffle(&mut machines);
+        let sources_on = |index| Some((index, self.clone_sources(index, &parent, &on, at)?));
+        let Some((index, (point, sources))) = machines.into_iter().find_map(sources_on) else {
+            return;
+        };
+        let sources = clones.rng.pick(&sources);
+        let nodes = NodeSet::from_iter(sources.iter().map(|node| node.id));
+        let sources = sources
+            .iter()
+            .filter_map(|it| it.store.as_deref())
+            .collect();
+        let content = |page| (page, self.model.content(page, at, parent.timeline(&picked)));
+        let latest_pages = self.model.pages().map(content).collect();
         let seed = Seed {
-            latest_pages: latest_pages.collect(),
-            parent: Manifest { history, ..latest },
-            at,
+            parent,
+            point,
+            latest_pages,
         };
-        let index = self.home[&node];
         let (number, site) = new_site(clones, &self.machines[index]);
-        let Some(store) = self.machines[index].node_store(node) else {
-            return;
-        };
-        let forked = Volume::fork(store, seed, &site, number);
+        let forked = Volume::fork(sources, seed, &site, number);
         self.on_forked(
             clones,
             (number, index, site),
             forked,
-            &format!("{node} at {at}"),
+            &format!("{nodes} at {at}"),
         );
     }
 
@@ -182,12 +192,7 @@ impl Simulation {
         let Some(volume) = source.volume() else {
             return;
         };
-        let seed = Seed {
-            parent: volume.manifest.clone(),
-            at: volume.vdl(),
-            latest_pages: volume.latest_pages.clone(),
-        };
-        let forked = Volume::fork(volume.store(), seed, &site, number);
+        let forked = Volume::fork(vec![volume.store()], volume.seed(), &site, number);
         self.on_forked(clones, (number, machine, site), forked, &name);
         // A failed fork adds no clone.
         if let Some(last) = clones.all.last_mut().filter(|last| last.number == number) {
@@ -365,58 +370,32 @@ impl Simulation {
         }
     }
 
-    /// Picks a retained timeline and one of its commits.
-    fn pick_commit(&mut self, rng: &mut Rng) -> Option<(Manifest, History, Lsn)> {
-        let (latest, vdl) = self.as_open()?;
-        let histories: Vec<History> = latest.histories().cloned().collect();
-        let history = match rng.chance(500) {
-            true => latest.history.clone(),
-            false => rng.pick(&histories).clone(),
-        };
-        let history = history.clip(match history == latest.history {
-            true => vdl,
-            false => Lsn::MAX,
-        });
-        let end = history.floor(Lsn::MAX);
-        let floor = latest.collection_floor;
-        let counts =
-            |last: &Lsn| (*last >= floor || *last == end) && history.origin_of(*last).is_some();
-        let commits = self.model.mtrs().map(|mtr| mtr.last);
-        let commits: Vec<Lsn> = commits.filter(counts).collect();
-        (!commits.is_empty()).then(|| {
-            let at = *rng.pick(&commits);
-            (latest, history.clip(at), at)
-        })
-    }
-
-    /// Returns the nodes that have all records of `history` up to `at` and have suffered no injected data loss. If `at`
-    /// is on the current timeline, the nodes that are complete now qualify. If it is on an abandoned timeline, the
-    /// nodes that were complete when that timeline was abandoned qualify.
-    fn nodes_with_timeline(
-        &mut self,
-        latest: &Manifest,
-        history: &History,
+    /// Lets the production code choose the sources of a clone among the nodes of a machine. In an embedded cluster all
+    /// nodes follow the writer's epoch, so those that do not are left out, like those with injected data loss.
+    fn clone_sources(
+        &self,
+        machine: usize,
+        manifest: &Manifest,
+        on: &TimelineRef,
         at: Lsn,
-    ) -> Vec<NodeId> {
-        let mut holders: Vec<(NodeId, u64)> = Vec::new();
-        let Some((_, vdl)) = self.as_open() else {
-            return Vec::new();
+    ) -> Option<(BranchPoint, Vec<Vec<&Node>>)> {
+        let writer = self.instances[&self.writer()?].written()?.writer();
+        let unfit = self.tails.union(self.data_loss_nodes);
+        let is_fit = |it: &&Node| it.alive() && it.follows(manifest) && !unfit.contains(it.id);
+        let machine = Some(&self.machines[machine]).filter(|it| it.up)?;
+        let full = Vec::from_iter(machine.nodes.values().filter(is_fit));
+        let available = full
+            .iter()
+            .filter_map(|it| Some((it.id, it.incarnation()?)));
+        let parent = Parent {
+            manifest,
+            tail: &|pg| writer.tail(pg),
+            available: &Vec::from_iter(available),
+            full: &full,
+            id_and_floor: |it| (it.id, it.store.as_ref().map_or(Lsn::NONE, |it| it.floor())),
+            scl: |it, pg| it.copies.get(&pg).map(|copy| copy.scl()),
         };
-        if latest.history.common_prefix(history) >= at {
-            holders = self.complete_nodes(latest, vdl);
-        }
-        for past in &latest.abandoned {
-            if past.history.common_prefix(history) >= at {
-                holders.extend(&past.complete);
-            }
-        }
-        holders.retain(|(id, incarnation)| {
-            let machine = &self.machines[self.home[id]];
-            let same = machine.incarnation(*id) == Some(*incarnation);
-            let keeps_pages = !self.tails.contains(*id);
-            machine.up && same && keeps_pages && !self.data_loss_nodes.contains(*id)
-        });
-        holders.into_iter().map(|(id, _)| id).collect()
+        parent.branch_point(on, at)
     }
 }
 

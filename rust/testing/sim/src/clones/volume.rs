@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use aurora_control::backup::branched;
+use aurora_control::branch::BranchPoint;
 use aurora_page::{Lsn, VolumeId};
-use aurora_proto::{Ack, Manifest, Membership, NewCluster, NodeId, NodeInfo, Writer, WriterStart};
+use aurora_proto::{Ack, Manifest, NodeId, NodeInfo, Writer, WriterStart};
 use aurora_redo::PgId;
 use aurora_store::{Disk, Fork, ForkTarget, NodeConfig, NodeStore, Roots, StoreError, fork_linked};
 
@@ -22,11 +22,9 @@ const WORK_BYTES: u64 = 64 << 10;
 /// The initial state of a clone.
 #[derive(Clone, Debug)]
 pub(super) struct Seed {
-    /// The source's manifest, with the timeline to clone.
     pub(super) parent: Manifest,
-    /// The commit to clone.
-    pub(super) at: Lsn,
-    /// Every page as of that commit.
+    pub(super) point: BranchPoint,
+    /// Every page as of the branch point.
     pub(super) latest_pages: LatestPages,
 }
 
@@ -42,43 +40,12 @@ pub(super) struct Site {
 /// An open clone.
 #[derive(Debug)]
 pub(super) struct Volume {
-    pub(super) manifest: Manifest,
-    pub(super) latest_pages: LatestPages,
+    manifest: Manifest,
+    latest_pages: LatestPages,
     store: NodeStore,
     writer: Writer,
     tails: Vec<Lsn>,
     time_us: i64,
-}
-
-/// Builds a clone's initial manifest in the same way as production does.
-fn manifest_of(seed: &Seed, number: u32, source_floor: Lsn) -> Manifest {
-    let parent = &seed.parent;
-    let node = NodeInfo {
-        id: NODE,
-        az: "az1".into(),
-        path: "clone".into(),
-        device: 1,
-        incarnation: 1,
-    };
-    let mut manifest = Manifest::create(NewCluster {
-        cluster: CLUSTER,
-        // Give each clone a unique origin (volume id), because its timeline also contains the origins of all its
-        // ancestors.
-        origin: VolumeId(100 + u64::from(number)),
-        region: parent.region.clone(),
-        page_bytes: parent.page_bytes,
-        segment_pages: parent.segment_pages,
-        window: parent.window,
-        nodes: vec![node],
-        config: Default::default(),
-        created_us: parent.created_us,
-    });
-    manifest.epoch = parent.epoch + 1;
-    let (floor, window) = (parent.collection_floor.max(source_floor), parent.window);
-    manifest.history = branched(&parent.history, seed.at, floor, manifest.origin, window);
-    manifest.pgs = vec![Membership::new(1, [NODE]); parent.pgs.len()];
-    manifest.collection_floor = parent.collection_floor.min(seed.at);
-    manifest
 }
 
 fn config_of(manifest: &Manifest) -> NodeConfig {
@@ -88,15 +55,25 @@ fn config_of(manifest: &Manifest) -> NodeConfig {
 }
 
 impl Volume {
-    /// Forks a clone from a node's store.
+    /// Forks a clone from the stores of a covering set of nodes.
     pub(super) fn fork(
-        source: &NodeStore,
+        sources: Vec<&NodeStore>,
         seed: Seed,
         site: &Site,
         number: u32,
     ) -> Result<Volume, StoreError> {
-        let manifest = manifest_of(&seed, number, source.floor());
-        let tails = vec![seed.at; manifest.pgs.len()];
+        let Seed {
+            parent,
+            point,
+            latest_pages,
+        } = seed;
+        let node = NodeInfo {
+            id: NODE,
+            ..parent.nodes[0].clone()
+        };
+        // Give each clone a unique origin, because its timeline also contains the origins of all its ancestors.
+        let origin = VolumeId(100 + u64::from(number));
+        let manifest = point.manifest(&parent, (CLUSTER, origin), vec![node]);
         let target = ForkTarget {
             disk: Arc::clone(&site.disk),
             dir: site.dir.clone(),
@@ -104,9 +81,9 @@ impl Volume {
             config: config_of(&manifest),
             blobs: site.blobs.clone(),
         };
-        let states = manifest.branch_states(NODE, seed.at, &tails);
+        let states = manifest.branch_states(NODE, point.at, &point.tails);
         let fork = Fork {
-            sources: vec![source],
+            sources,
             target: &target,
             states: &states,
         };
@@ -123,9 +100,9 @@ impl Volume {
         Ok(Volume::begin(
             store,
             manifest,
-            seed.latest_pages,
-            tails,
-            seed.at,
+            latest_pages,
+            point.tails,
+            point.at,
         ))
     }
 
@@ -185,8 +162,17 @@ impl Volume {
         &self.store
     }
 
-    pub(super) fn vdl(&self) -> Lsn {
-        self.writer.vdl()
+    /// The initial state of a clone of this clone.
+    pub(super) fn seed(&self) -> Seed {
+        let parent = self.manifest.clone();
+        let mut point = BranchPoint::of_files(&parent, parent.history.clone(), self.writer.vdl());
+        point.floor = point.floor.max(self.store.floor());
+        let latest_pages = self.latest_pages.clone();
+        Seed {
+            parent,
+            point,
+            latest_pages,
+        }
     }
 
     /// Writes a few random commits and makes them durable.

@@ -8,10 +8,11 @@
 
 use aurora_control::timeline_expiry_cutoff_us;
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, MetaStore, NodeSet};
+use aurora_proto::{Manifest, MetaStore, NodeSet, TimelineRef};
 use aurora_redo::History;
 
 use crate::check::model::ModelMtr;
+use crate::env::rng::Rng;
 use crate::simulation::Simulation;
 use crate::writer::instance::{Instance, Phase};
 
@@ -20,15 +21,14 @@ const WINDOW_US: u64 = 8_000_000;
 /// The number of a timeline's newest commits from which a target is drawn.
 const RECENT: usize = 30;
 
-/// The location of a backtrack's target.
-#[derive(Clone, Debug)]
-enum Target {
-    /// The current timeline.
-    Current,
-    /// The abandoned timeline with this index.
-    Abandoned(usize),
-    /// A named snapshot.
-    Snapshot(String),
+/// Picks the current timeline, an abandoned one or a snapshot.
+pub(crate) fn pick_timeline(rng: &mut Rng, manifest: &Manifest) -> TimelineRef {
+    let (left, snapshots) = (manifest.abandoned.len(), &manifest.snapshots);
+    match rng.below(10) {
+        0..5 if left > 0 => TimelineRef::Abandoned(rng.index(left)),
+        5..7 if !snapshots.is_empty() => TimelineRef::Snapshot(rng.pick(snapshots).name.clone()),
+        _ => TimelineRef::Current,
+    }
 }
 
 impl Simulation {
@@ -69,42 +69,20 @@ impl Simulation {
 
     /// Backtracks to an earlier commit on the current timeline.
     pub(crate) fn backtrack(&mut self) {
-        let Some((latest, vdl)) = self.as_open() else {
-            return;
-        };
-        let Some(at) = self.pick_target_lsn(&latest, &Target::Current, vdl) else {
-            return;
-        };
-        self.backtrack_to(&latest, vdl, &Target::Current, at);
+        self.backtrack_on(&TimelineRef::Current);
     }
 
     /// Undoes the last backtrack, up to a recent commit of the timeline that it left.
     pub(crate) fn forward(&mut self) {
-        if let Some((latest, vdl)) = self.as_open()
-            && let Some(target) = latest.abandoned.len().checked_sub(1).map(Target::Abandoned)
-            && let Some(at) = self.pick_target_lsn(&latest, &target, vdl)
-        {
-            self.backtrack_to(&latest, vdl, &target, at);
+        if let Some(past) = self.meta.latest().abandoned.len().checked_sub(1) {
+            self.backtrack_on(&TimelineRef::Abandoned(past));
         }
     }
 
     /// Backtracks to a random target: on the current timeline, on an abandoned one, or a snapshot.
     pub(crate) fn backtrack_anywhere(&mut self) {
-        let Some((latest, vdl)) = self.as_open() else {
-            return;
-        };
-        let (left, snapshots) = (latest.abandoned.len(), latest.snapshots.len());
-        let target = match self.fault_rng.below(10) {
-            0..5 if left > 0 => Target::Abandoned(self.fault_rng.index(left)),
-            5..7 if snapshots > 0 => {
-                Target::Snapshot(self.fault_rng.pick(&latest.snapshots).name.clone())
-            }
-            _ => Target::Current,
-        };
-        let Some(at) = self.pick_target_lsn(&latest, &target, vdl) else {
-            return;
-        };
-        self.backtrack_to(&latest, vdl, &target, at);
+        let on = pick_timeline(&mut self.fault_rng, &self.meta.latest());
+        self.backtrack_on(&on);
     }
 
     /// Returns the manifest and the current writer's VDL. `None` if there is no writer or the workload's setup is
@@ -122,28 +100,36 @@ impl Simulation {
         Some((Manifest::clone(&self.meta.latest()), vdl))
     }
 
-    /// Picks the LSN to backtrack to: a recent commit on the timeline of `target`, or the LSN of the snapshot.
-    fn pick_target_lsn(&mut self, latest: &Manifest, target: &Target, vdl: Lsn) -> Option<Lsn> {
-        let history = match target {
-            Target::Current => latest.history.clip(vdl),
-            Target::Abandoned(past) => latest.abandoned[*past].history.clone(),
-            Target::Snapshot(name) => {
-                let kept = latest.snapshot(name).map(|kept| kept.lsn);
-                return kept.filter(|lsn| *lsn >= self.setup_lsn());
+    /// Picks one of the `recent` newest commits of a timeline, or the commit of a snapshot.
+    pub(crate) fn pick_point(
+        &self,
+        rng: &mut Rng,
+        (latest, vdl): (&Manifest, Lsn),
+        on: &TimelineRef,
+        recent: usize,
+    ) -> Option<(TimelineRef, Lsn)> {
+        let history = match on {
+            TimelineRef::Current => latest.history.clip(vdl),
+            TimelineRef::Abandoned(_) => latest.timeline(on).clone(),
+            TimelineRef::Snapshot(name) => {
+                let kept = latest
+                    .snapshot(name)
+                    .filter(|it| it.lsn >= self.setup_lsn())?;
+                return Some((latest.timeline_of(kept), kept.lsn));
             }
         };
         let least = latest.collection_floor.max(self.setup_lsn());
-        let shared = match target {
+        let shared = match on {
             // Skip commits that are on the current timeline too: they would not resume the abandoned one.
-            Target::Abandoned(_) => history.common_prefix(&latest.history),
+            TimelineRef::Abandoned(_) => history.common_prefix(&latest.history),
             _ => Lsn::NONE,
         };
         let commits = self.model.mtrs().filter(|mtr| {
             mtr.last >= least && mtr.last > shared && history.contains(mtr.origin, mtr.last)
         });
         let commits: Vec<Lsn> = commits.map(|mtr| mtr.last).collect();
-        let recent = &commits[commits.len().saturating_sub(RECENT)..];
-        (!recent.is_empty()).then(|| *self.fault_rng.pick(recent))
+        let recent = &commits[commits.len().saturating_sub(recent)..];
+        (!recent.is_empty()).then(|| (on.clone(), *rng.pick(recent)))
     }
 
     /// The LSN at which the workload's setup ended. No backtrack may go below it.
@@ -152,23 +138,22 @@ impl Simulation {
         database.map_or(Lsn::NONE, |database| database.context.ready_at.get())
     }
 
-    fn backtrack_to(&mut self, latest: &Manifest, vdl: Lsn, target: &Target, at: Lsn) {
+    fn backtrack_on(&mut self, picked: &TimelineRef) {
+        let Some((ref latest, vdl)) = self.as_open() else {
+            return;
+        };
+        let rng = &mut self.fault_rng.fork();
+        let Some((on, at)) = self.pick_point(rng, (latest, vdl), picked, RECENT) else {
+            return;
+        };
         let now_us = self.abandon_time_us();
-        let edited = match target {
-            Target::Current => latest.backtracked(at, vdl, now_us),
-            Target::Abandoned(past) => latest.forwarded(*past, at, vdl, now_us),
-            Target::Snapshot(name) => latest.backtracked_to(name, vdl, now_us),
+        let edited = match &on {
+            TimelineRef::Current => latest.backtracked(at, vdl, now_us),
+            TimelineRef::Abandoned(past) => latest.forwarded(*past, at, vdl, now_us),
+            TimelineRef::Snapshot(name) => latest.backtracked_to(name, vdl, now_us),
         };
         let Ok(next) = edited else { return };
-        let left = match target {
-            Target::Current => latest.history.clone(),
-            Target::Abandoned(past) => latest.abandoned[*past].history.clone(),
-            Target::Snapshot(name) => match latest.snapshot(name) {
-                Some(kept) => kept.history.clone(),
-                None => return,
-            },
-        };
-        if let Some(what) = self.timeline_mismatch(&left, at, &next) {
+        if let Some(what) = self.timeline_mismatch(latest.timeline(picked), at, &next) {
             return self.fail(what);
         }
         let next = next.with_complete(self.complete_nodes(latest, vdl));
@@ -185,10 +170,7 @@ impl Simulation {
         }
         self.report.backtracks += 1;
         self.report.resumed += u64::from(!next.resumed().is_none());
-        self.note(format_args!(
-            "from {vdl} to {at}, {target:?}: {}",
-            next.history
-        ));
+        self.note(format_args!("from {vdl} to {at}, {on:?}: {}", next.history));
         // The maintenance lock keeps a paused writer from trimming, and its engines follow the new timeline. Neither is
         // simulated.
         let may_pause = !self.is_database() && self.tails.is_empty();
