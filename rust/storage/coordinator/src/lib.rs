@@ -18,6 +18,7 @@
 //! | `questions` | whether the writer's epoch is the newest [18], and which commit belongs to a time or an LSN |
 //! | `membership` | a change of the nodes of groups: moves, and a zone that leaves or rejoins the quorum |
 //! | `rebuild` | putting empty nodes in the place of lost ones |
+//! | `switch` | moving an open volume to a new timeline, as in a backtrack [3] |
 //! | `tails` | what log-only copies may drop or skip |
 //! | `servers` | where the nodes are, on servers or in this process: their reports, heartbeats, spares and recovery |
 
@@ -34,6 +35,7 @@ mod reads;
 mod rebuild;
 mod roster;
 pub mod servers;
+mod switch;
 mod tails;
 #[cfg(test)]
 mod testing;
@@ -48,6 +50,7 @@ pub use questions::{CommitSearch, EpochCheck};
 pub use reads::{Next, Read, read_point};
 pub use rebuild::{Rebuilder, rebuild};
 pub use roster::{Roster, ends_of};
+pub use switch::{LocalVolume, Switch, Unreachable};
 pub use tails::{TailFacts, TailTrim, release_point};
 pub use upload::Upload;
 

@@ -348,11 +348,7 @@ impl Copy {
     ) -> Result<FenceTicket, Refuse> {
         let fenced = self.fence(epoch, history)?;
         mark!("a copy recalls a resumed timeline" if upto > self.state.scl, self.state.node);
-        if upto > self.state.scl {
-            self.state.scl = history.floor(upto);
-            self.state.vdl_hint = self.state.vdl_hint.max(self.state.scl);
-            self.recompute_scl();
-        }
+        self.raise_scl(upto);
         Ok(fenced)
     }
 
@@ -406,10 +402,17 @@ impl Copy {
         upto: Lsn,
     ) -> Result<(), Refuse> {
         self.install(epoch, history)?;
-        self.state.scl = history.floor(upto);
-        self.state.vdl_hint = self.state.vdl_hint.max(self.state.scl);
-        self.recompute_scl();
+        self.raise_scl(upto);
         Ok(())
+    }
+
+    /// Takes the caller's word that the copy has its timeline up to `upto`.
+    fn raise_scl(&mut self, upto: Lsn) {
+        if upto > self.state.scl {
+            self.state.scl = self.state.history.floor(upto);
+            self.state.vdl_hint = self.state.vdl_hint.max(self.state.scl);
+            self.recompute_scl();
+        }
     }
 
     /// Like [`Copy::install`], but recomputes the SCL from `links`, which must cover the stored records above the LSN

@@ -36,6 +36,8 @@ pub struct Report {
     pub backtracks: u64,
     /// Backtracks that resumed an abandoned timeline.
     pub resumed: u64,
+    /// Backtracks and crashes of the writer after which no recovery ran.
+    pub switched_in_place: u64,
     /// Lost manifests that were rebuilt from the nodes.
     pub manifests_rebuilt: u64,
     /// Lost manifests whose rebuild kept failing.

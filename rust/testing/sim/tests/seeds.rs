@@ -202,6 +202,7 @@ fn backtracks_and_clones_keep_history_up_to_the_branch_point() {
         &[
             ("backtracks", &|report| report.backtracks, 32),
             ("forward backtracks", &|report| report.resumed, 8),
+            ("switches in place", &|report| report.switched_in_place, 8),
             ("clones", &|report| report.cloned, 64),
         ],
     );

@@ -11,6 +11,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use aurora_coordinator::Switch;
 use aurora_engine::{Attempt, Commit, Engine};
 use aurora_instance::instance::Instance;
 use aurora_instance::instance::volume::InstanceVolume;
@@ -78,9 +79,8 @@ impl Supervisor {
         writer.crash();
         // The VDL is frozen from here on.
         let at = self.volume.halt();
-        let next = branching.manifest().failed_over(at);
-        let next = next.map_err(Error::corrupt)?;
-        branching.cut(next, at)
+        let switch = Switch::after_crash(branching.manifest(), at);
+        branching.run(&switch.map_err(Error::corrupt)?)
     }
 
     /// Waits until a crash triggered by a commit has happened or failed. Runs a pending crash itself, because the

@@ -13,6 +13,7 @@
 
 use std::time::{Duration, Instant};
 
+use aurora_coordinator::{Switch, Unreachable};
 use aurora_os::error::{Error, Result};
 use aurora_os::util::clock::{retention_clock_us, wall_us};
 use aurora_page::Lsn;
@@ -111,7 +112,7 @@ impl Timeline {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Backtracked> {
         let (begun, requested_us) = (Instant::now(), wall_us());
-        let branching = self.begin_branch(interrupt)?;
+        let mut branching = self.begin_branch(interrupt)?;
         let manifest = branching.manifest();
         let (timeline_ref, lsn) = self.resolve(manifest, to, use_earliest)?;
         let from = self.volume.vdl();
@@ -130,37 +131,35 @@ impl Timeline {
         if timeline_ref == TimelineRef::Current && lsn == from {
             return Ok(done(manifest.epoch));
         }
-        // Start the new timeline after the last abandoned commit, even if the clock is behind, so that each time
-        // belongs to one timeline.
-        let now_us = wall_us()
-            .max(from_us + 1)
-            .max(manifest.history_since_us + 1);
-        let edited = match &timeline_ref {
-            TimelineRef::Current => manifest.backtracked(lsn, from, now_us),
-            TimelineRef::Abandoned(past) => manifest.forwarded(*past, lsn, from, now_us),
-            TimelineRef::Snapshot(name) => manifest.backtracked_to(name, from, now_us),
-        };
-        let mut next = edited
-            .map_err(edit_error)?
-            .with_complete(self.storage.link.complete_nodes());
-        let mut complete_nodes = Vec::new();
-        if let TimelineRef::Abandoned(past) = timeline_ref {
-            let past = &manifest.abandoned[past];
-            let holders = manifest.holders_of(past, &self.storage.link.available_nodes(manifest));
-            let unavailable = || self.volume.abandoned_timeline_unavailable(past);
-            complete_nodes.extend(holders.ok_or_else(unavailable)?);
-        }
+        let link = &self.storage.link;
+        let (complete, available) = (link.complete_nodes(), link.available_nodes(manifest));
+        let to = (&timeline_ref, lsn);
+        let switch = Switch::backtrack(
+            manifest,
+            to,
+            (from, from_us),
+            wall_us(),
+            complete,
+            &available,
+        );
+        let mut switch = switch.map_err(|error| match error {
+            Unreachable::Edit(error) => edit_error(error),
+            Unreachable::NoHolder(past) => {
+                (self.volume).abandoned_timeline_unavailable(&manifest.abandoned[past])
+            }
+        })?;
         // A distributed cluster takes one more epoch for its recovery.
-        let epoch = next.epoch + u64::from(self.storage.remote.is_some());
+        let epoch = switch.next.epoch + u64::from(self.storage.remote.is_some());
         let writer = self.instances.writer();
         let branch = writer.branch();
         // The state of an incomplete backtrack is there only if this one undoes it.
-        next.config.remove(KEPT_KEY);
+        switch.next.config.remove(KEPT_KEY);
         if let Some(saved) = saved {
-            kept::record(&mut next, &self.storage.key, saved)?;
+            kept::record(&mut switch.next, &self.storage.key, saved)?;
             kept::begin_hold(&writer);
         }
-        let finished = branching.finish(next, lsn, &complete_nodes);
+        let finished = branching.run(&switch);
+        drop(branching);
         if saved.is_some() && writer.branch() == branch {
             writer.end_hold();
         }

@@ -346,7 +346,10 @@ impl Simulation {
             Step::Claimed => self.on_claimed(id),
             Step::Hole { pg, after, what } => self.on_hole(pg, after, what),
             Step::Violation(what) => self.fail(what),
-            Step::Opened { vdl } => self.on_opened(id, vdl),
+            Step::Opened { vdl } => {
+                self.report.opened += 1;
+                self.on_opened(id, vdl);
+            }
             Step::Durable { from, to } => self.on_durable(id, from, to),
         }
     }
@@ -360,8 +363,7 @@ impl Simulation {
         }
     }
 
-    fn on_opened(&mut self, id: InstanceId, vdl: Lsn) {
-        self.report.opened += 1;
+    pub(crate) fn on_opened(&mut self, id: InstanceId, vdl: Lsn) {
         self.durable = vdl.max(self.durable);
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;

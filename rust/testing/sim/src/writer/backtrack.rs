@@ -1,14 +1,15 @@
 //! Backtracks the volume: to the past, to an abandoned timeline or to a snapshot.
 //!
-//! A backtrack takes effect with one CAS of the manifest, as in production [4]. The writer is paused if it has nothing
-//! in flight. Otherwise it is killed, as if the process had died right after the CAS. The next instance recovers onto the new timeline, and may itself
-//! crash at any step.
+//! The production [`Switch`] decides a backtrack, and may run it in place. Otherwise a recovery follows its CAS, as on
+//! storage servers or after a crash. The writer is then paused if it has nothing in flight, or else killed. The next
+//! instance may itself crash at any step.
 //!
 //! The model needs no update: it keeps every record, and the timeline selects the valid ones.
 
 use aurora_control::timeline_expiry_cutoff_us;
+use aurora_coordinator::Switch;
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, MetaStore, NodeSet, TimelineRef};
+use aurora_proto::{Manifest, MetaStore, NodeId, NodeSet, TimelineRef};
 use aurora_redo::History;
 
 use crate::check::model::ModelMtr;
@@ -139,6 +140,7 @@ impl Simulation {
     }
 
     fn backtrack_on(&mut self, picked: &TimelineRef) {
+        let is_in_place = self.prepare_switch_in_place();
         let Some((ref latest, vdl)) = self.as_open() else {
             return;
         };
@@ -146,31 +148,31 @@ impl Simulation {
         let Some((on, at)) = self.pick_point(rng, (latest, vdl), picked, RECENT) else {
             return;
         };
-        let now_us = self.abandon_time_us();
-        let edited = match &on {
-            TimelineRef::Current => latest.backtracked(at, vdl, now_us),
-            TimelineRef::Abandoned(past) => latest.forwarded(*past, at, vdl, now_us),
-            TimelineRef::Snapshot(name) => latest.backtracked_to(name, vdl, now_us),
-        };
-        let Ok(next) = edited else { return };
-        if let Some(what) = self.timeline_mismatch(latest.timeline(picked), at, &next) {
+        let (now_us, complete) = (self.abandon_time_us(), self.complete_nodes(latest, vdl));
+        let available = self
+            .home
+            .keys()
+            .filter_map(|id| self.running_incarnation(*id));
+        let available = Vec::from_iter(available);
+        // That time is above those of all commits already.
+        let switch = Switch::backtrack(latest, (&on, at), (vdl, 0), now_us, complete, &available);
+        let Ok(switch) = switch else { return };
+        let next = &switch.next;
+        if let Some(what) = self.timeline_mismatch(latest.timeline(picked), at, next) {
             return self.fail(what);
         }
-        let next = next.with_complete(self.complete_nodes(latest, vdl));
-        if !self.can_resume(&next) || self.meta.cas(latest.version, &next).is_err() {
+        if !self.can_resume(next) {
             return;
         }
-        // Cap the recorded acknowledgements at the LSN where the timelines diverge, because copies need not keep later
-        // records.
-        let shared = latest.history.common_prefix(&next.history);
-        for machine in &mut self.machines {
-            machine.last_backtrack = (next.epoch, shared);
-            let acked = machine.acked.values_mut();
-            acked.for_each(|acked| *acked = shared.min(*acked));
+        if !is_in_place && !self.store_switch(next) {
+            return;
         }
         self.report.backtracks += 1;
         self.report.resumed += u64::from(!next.resumed().is_none());
         self.note(format_args!("from {vdl} to {at}, {on:?}: {}", next.history));
+        if is_in_place {
+            return self.switch_in_place(&switch);
+        }
         // The maintenance lock keeps a paused writer from trimming, and its engines follow the new timeline. Neither is
         // simulated.
         let may_pause = !self.is_database() && self.tails.is_empty();
@@ -182,6 +184,11 @@ impl Simulation {
             }
         }
         self.start_instance();
+    }
+
+    fn running_incarnation(&self, id: NodeId) -> Option<(NodeId, u64)> {
+        let machine = &self.machines[self.home[&id]];
+        Some((id, machine.incarnation(id).filter(|_| machine.up)?))
     }
 
     /// Checks that the new timeline has exactly the MTRs of `history` up to `at` [3]. Returns the violation, if any.
@@ -213,17 +220,13 @@ impl Simulation {
     /// survives any data loss that the fault model allows before the volume reopens.
     fn can_resume(&self, next: &Manifest) -> bool {
         let resumed = next.resumed();
-        let has_timeline = |id: &aurora_proto::NodeId| {
-            let machine = &self.machines[self.home[id]];
-            let incarnation = machine.incarnation(*id).filter(|_| machine.up);
-            incarnation.is_some_and(|incarnation| next.recalled(*id, incarnation) >= resumed)
-        };
-        let holders: NodeSet = next
+        let running = next
             .nodes
             .iter()
-            .map(|info| info.id)
-            .filter(has_timeline)
-            .collect();
+            .filter_map(|it| self.running_incarnation(it.id));
+        let holders =
+            running.filter(|(id, incarnation)| next.recalled(*id, *incarnation) >= resumed);
+        let holders: NodeSet = holders.map(|(id, _)| id).collect();
         let mut groups = next.pgs.iter();
         // Losing a zone plus one node can destroy any two full copies, so all three must have the timeline.
         let has_full_copies = self.tails.is_empty() || next.full().is_subset(holders);

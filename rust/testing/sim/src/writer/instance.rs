@@ -118,11 +118,21 @@ impl Instance {
 
     /// Creates the first writer of a new volume, which needs no recovery.
     pub fn first(id: InstanceId, manifest: &Manifest) -> Instance {
-        let start = WriterStart::of_new(manifest, BYTES_IN_FLIGHT_MAX);
-        let mut first = Instance::new(id);
-        first.epoch = manifest.epoch;
-        first.phase = Phase::Writing(Box::new(Writing::new(start, manifest.clone())));
-        first
+        Instance::at(
+            id,
+            manifest,
+            Lsn::NONE,
+            &vec![Lsn::NONE; manifest.pgs.len()],
+        )
+    }
+
+    /// Creates a writer without a recovery, at this VDL and with these tails of the groups.
+    pub fn at(id: InstanceId, manifest: &Manifest, vdl: Lsn, tails: &[Lsn]) -> Instance {
+        let start = WriterStart::of_branch(manifest, vdl, tails, BYTES_IN_FLIGHT_MAX);
+        let mut instance = Instance::new(id);
+        instance.epoch = manifest.epoch;
+        instance.phase = Phase::Writing(Box::new(Writing::new(start, manifest.clone())));
+        instance
     }
 
     /// Whether the instance has not ended.

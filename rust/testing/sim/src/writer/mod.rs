@@ -2,6 +2,7 @@
 
 pub(crate) mod appended;
 pub(crate) mod backtrack;
+mod in_place;
 mod in_process;
 pub mod instance;
 pub(crate) mod loads;
