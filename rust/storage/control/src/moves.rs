@@ -1,6 +1,6 @@
 //! Schedules the moves of copies between nodes: which start next, and which are completed or reverted.
 //!
-//! [`crate::placement`] decides where copies belong, and `aurora_coordinator::MembershipChange` executes the steps.
+//! [`crate::placement`] decides where copies belong, and `aurora_coordinator::Rebalancer` executes the steps.
 
 use std::collections::BTreeSet;
 
@@ -54,7 +54,7 @@ impl Step {
 }
 
 /// The inputs of a plan. The plan is recomputed when they change.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 struct PlanInputs {
     nodes: NodeSet,
     leaving: NodeSet,
@@ -64,7 +64,7 @@ struct PlanInputs {
 }
 
 /// Chooses membership steps. It caches its plan between calls, because planning visits every copy of the volume.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Mover {
     planned: Vec<Move>,
     /// `None` while there is no valid plan.
@@ -93,8 +93,9 @@ impl Mover {
         nodes: &Availability,
         has_all: impl Fn(PgId, NodeId) -> bool,
     ) -> Vec<Step> {
+        let gone = nodes.lost.union(nodes.long_unresponsive);
         let ends = groups_being_moved(manifest)
-            .filter_map(|(pg, membership)| end(pg, membership, nodes, &has_all));
+            .filter_map(|(pg, membership)| end(pg, membership, gone, &has_all));
         let mut steps: Vec<Step> = ends.collect();
         // A plan assumes that every started move completes, so a revert invalidates it. Comparing the inputs is not
         // enough, because the revert's cause may be gone by the next check.
@@ -194,7 +195,8 @@ fn reverts(manifest: &Manifest, step: &Step) -> bool {
     membership.is_some_and(|pg| pg.moves().any(|(_, to)| to == step.leaves))
 }
 
-fn begin(manifest: &Manifest, &Move { pg, from, to }: &Move) -> Option<Step> {
+/// The step that begins a move, unless the group has one already.
+pub fn begin(manifest: &Manifest, &Move { pg, from, to }: &Move) -> Option<Step> {
     let membership = manifest
         .membership(pg)
         .filter(|membership| membership.settled())?;
@@ -211,17 +213,17 @@ fn begin(manifest: &Manifest, &Move { pg, from, to }: &Move) -> Option<Step> {
     })
 }
 
-/// The step that completes or reverts a running move, if either is possible yet.
-fn end(
+/// The step that completes a running move, or else reverts it if its target is `gone`.
+pub fn end(
     pg: PgId,
     membership: &Membership,
-    nodes: &Availability,
+    gone: NodeSet,
     has_all: impl Fn(PgId, NodeId) -> bool,
 ) -> Option<Step> {
     membership.moves().find_map(|(from, to)| {
         let (next, leaves) = if has_all(pg, to) {
             (membership.complete(from, to), from)
-        } else if nodes.lost.union(nodes.long_unresponsive).contains(to) {
+        } else if gone.contains(to) {
             // Revert the move even if its source node is lost too, because no node can be rebuilt while a move is in
             // progress.
             (membership.revert(from, to), to)

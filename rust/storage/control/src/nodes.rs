@@ -1,8 +1,8 @@
-//! Manifest edits that add or remove a node, and the choice of nodes for a new group.
+//! Manifest edits that add, drain or remove a node, and the choice of nodes for a new group.
 
 use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet};
 
-use crate::placement::{PlacementError, place_next};
+use crate::placement::{PlacementError, has_spare, place_next};
 
 /// Returns the next manifest, with the node `new` added. On a volume with log-only copies, the nodes added to a zone
 /// alternate between full and log-only.
@@ -15,6 +15,16 @@ pub fn with_node(manifest: &Manifest, new: NodeInfo) -> Manifest {
     }
     let nodes = manifest.nodes.iter().cloned().chain([new]).collect();
     manifest.with_nodes(nodes).spread().with_tail_nodes(tails)
+}
+
+/// Returns the next manifest, in which the node `id` drains or does not. `None` if its zone would keep too few nodes.
+pub fn with_drain(manifest: &Manifest, id: NodeId, drains: bool) -> Option<Manifest> {
+    let draining = match drains {
+        true => manifest.draining().with(id),
+        false => manifest.draining().without(id),
+    };
+    let next = manifest.with_nodes(manifest.nodes.clone());
+    has_spare(manifest, id, draining).then(|| next.with_draining(draining))
 }
 
 /// Returns the next manifest, with the node `id` removed. The node must hold no copies. All references to its id are

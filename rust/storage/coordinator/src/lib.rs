@@ -17,6 +17,7 @@
 //! | `upload` | a blob on its way to a write quorum |
 //! | `questions` | whether the writer's epoch is the newest [18], and which commit belongs to a time or an LSN |
 //! | `membership` | a change of the nodes of groups: moves, and a zone that leaves or rejoins the quorum |
+//! | `rebalance` | which of those changes comes next |
 //! | `rebuild` | putting empty nodes in the place of lost ones |
 //! | `switch` | moving an open volume to a new timeline, as in a backtrack [3] |
 //! | `tails` | what log-only copies may drop or skip |
@@ -32,6 +33,7 @@ mod membership;
 mod opener;
 mod questions;
 mod reads;
+mod rebalance;
 mod rebuild;
 mod roster;
 pub mod servers;
@@ -44,10 +46,11 @@ mod upload;
 pub use dispatch::{Attempt, Dispatch, Pace, Task};
 pub use manifest_recovery::{Doubt, Rebuilt, plan_manifest, rebuild_manifest};
 pub use manifest_writer::{ManifestWriter, Register, Written};
-pub use membership::{Change, Groups, MembershipChange, Outcome};
+pub use membership::{Change, Groups};
 pub use opener::Opener;
 pub use questions::{CommitSearch, EpochCheck};
 pub use reads::{Next, Read, read_point};
+pub use rebalance::Rebalancer;
 pub use rebuild::{Rebuilder, rebuild};
 pub use roster::{Roster, ends_of};
 pub use switch::{LocalVolume, Switch, Unreachable};

@@ -14,7 +14,8 @@ use aurora_page::{inject_bug, invariant, mark};
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
 use aurora_redo::PgId;
 
-/// The writer, its manifest and its nodes. Nobody else changes the manifest during a call of [`MembershipChange`].
+/// The writer, its manifest and its nodes. Nobody else changes the manifest during a call of
+/// [`Rebalancer`](crate::Rebalancer).
 pub trait Groups {
     /// A failure of the manifest's store or of a node.
     type Error;
@@ -35,6 +36,12 @@ pub trait Groups {
     fn has_servers(&self) -> bool;
     /// See [`crate::Roster::admit`].
     fn admit(&mut self, copies: &[(PgId, NodeId)], version: u64) -> bool;
+    /// Whether a node is available and has every durable record of a group.
+    fn has_all(&self, pg: PgId, node: NodeId) -> bool;
+    /// Sees the steps that a round has chosen, even if there are none, and may hold some back.
+    fn review(&mut self, steps: &mut Vec<Step>);
+    /// Hears that a change is in the manifest, which was `before` until then.
+    fn on_made(&mut self, change: &Change, before: &Manifest);
 }
 
 /// What `aurora_control` has decided.
@@ -99,20 +106,9 @@ impl Change {
     }
 }
 
-/// What a step of a change led to.
-#[derive(Debug)]
-pub enum Outcome {
-    /// It needs another step.
-    Waiting,
-    /// It is in the manifest. This is the manifest before it.
-    Made(Box<Manifest>),
-    /// The nodes are as they were.
-    GivenUp,
-}
-
 /// One change under way. A writer makes one at a time.
 #[derive(Clone, Debug)]
-pub struct MembershipChange {
+pub(crate) struct MembershipChange {
     change: Change,
     steps_taken: u32,
     /// A CAS has failed, and may have been applied. Both quorums are then needed until one succeeds.
@@ -130,7 +126,10 @@ enum Admission {
 
 impl MembershipChange {
     /// Creates the copies of the newcomers.
-    pub fn begin<V: Groups>(change: Change, volume: &mut V) -> Result<MembershipChange, V::Error> {
+    pub(crate) fn begin<V: Groups>(
+        change: Change,
+        volume: &mut V,
+    ) -> Result<MembershipChange, V::Error> {
         let newcomers = change.newcomers();
         let admission = if volume.has_servers() && !newcomers.is_empty() {
             Admission::Unannounced
@@ -146,32 +145,32 @@ impl MembershipChange {
         })
     }
 
-    /// What it changes.
-    pub fn change(&self) -> &Change {
+    pub(crate) fn change(&self) -> &Change {
         &self.change
     }
 
     /// Whether its newcomers are sent records.
-    pub fn is_admitted(&self) -> bool {
+    fn is_admitted(&self) -> bool {
         self.admission == Admission::Done
     }
 
-    /// Goes on as far as it can. After an error it needs another step too.
-    pub fn step<V: Groups>(&mut self, volume: &mut V) -> Result<Outcome, V::Error> {
+    /// Goes on as far as it can. Returns whether it is over: made, or given up. After an error it is not.
+    pub(crate) fn step<V: Groups>(&mut self, volume: &mut V) -> Result<bool, V::Error> {
         self.admit(volume)?;
         let Some(next) = self.change.next(volume.manifest()) else {
-            return Ok(self.give_up(volume));
+            self.give_up(volume);
+            return Ok(true);
         };
         let membership = self.change.memberships_in(&next);
         let is_settled = self.is_admitted() && volume.prepare(&membership);
         inject_bug!(MembershipChangedEarly => let is_settled = self.is_admitted());
         if !is_settled {
             self.steps_taken += 1;
-            let may_wait = self.steps_taken <= self.change.patience();
-            return Ok(match may_wait || self.is_in_doubt {
-                true => Outcome::Waiting,
-                false => self.give_up(volume),
-            });
+            let gives_up = self.steps_taken > self.change.patience() && !self.is_in_doubt;
+            if gives_up {
+                self.give_up(volume);
+            }
+            return Ok(gives_up);
         }
         let before = volume.manifest().clone();
         self.is_in_doubt = true;
@@ -192,7 +191,8 @@ impl MembershipChange {
         for (_, node) in self.change.newcomers() {
             mark!("a move begins", node);
         }
-        Ok(Outcome::Made(before.into()))
+        volume.on_made(&self.change, &before);
+        Ok(true)
     }
 
     fn admit<V: Groups>(&mut self, volume: &mut V) -> Result<(), V::Error> {
@@ -211,11 +211,10 @@ impl MembershipChange {
         Ok(())
     }
 
-    fn give_up(&self, volume: &mut impl Groups) -> Outcome {
+    fn give_up(&self, volume: &mut impl Groups) {
         volume.set(&self.change.memberships_in(volume.manifest()));
         for (pg, node) in self.change.newcomers() {
             volume.drop_copy(pg, node);
         }
-        Outcome::GivenUp
     }
 }

@@ -9,7 +9,7 @@ use aurora_node::{HistoryMeter, Idleness};
 use aurora_os::io::throttle::{Inflow, Pace};
 use aurora_proto::Volume;
 
-use crate::maintenance::{Absent, Maintenance, RoundState, UPKEEP_EVERY};
+use crate::maintenance::{Maintenance, RoundState, UPKEEP_EVERY};
 use crate::repair::corruption::REPAIR_TIME_MAX;
 
 /// How often the nodes' bytes are counted for the scrub. That opens every blob.
@@ -59,17 +59,6 @@ impl Maintenance {
             self.faults.resend();
         }
         !is_restoring
-    }
-
-    /// Rebuilds the nodes that are lost, where it can.
-    pub(super) fn watch_local_nodes(&self) -> Absent {
-        let (repair, options) = (&self.repair, &self.storage.options);
-        repair.rebuild_lost(false);
-        Absent {
-            lost: self.volume.permanently_lost(),
-            past_narrow_after: repair.unavailable_for(options.narrow_after),
-            past_replace_after: repair.unavailable_for(options.replace_after),
-        }
     }
 
     /// Repairs corruption, compacts and scrubs. `repaired` is what this round has spent on filling copies.

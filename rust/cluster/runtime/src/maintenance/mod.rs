@@ -103,16 +103,6 @@ impl RoundState {
     }
 }
 
-/// The nodes that a round must do without.
-struct Absent {
-    /// Those whose data is gone.
-    lost: NodeSet,
-    /// Those whose zone may leave the quorum.
-    past_narrow_after: NodeSet,
-    /// Those whose copies should move away.
-    past_replace_after: NodeSet,
-}
-
 impl Maintenance {
     pub(crate) fn new(
         storage: Arc<Storage>,
@@ -192,7 +182,10 @@ impl Maintenance {
             Some(_) if self.volume.failure().is_some() => return false,
             Some(remote) => self.watch_servers(remote, &mut state.servers),
             None if !self.flush_local_nodes(state) => return false,
-            None => Some(self.watch_local_nodes()),
+            None => {
+                self.repair.rebuild_lost(false);
+                Some(self.repair.absent())
+            }
         };
         // Without the manifest's store nothing is changed. An attempt would hold the manifest lock, which statements
         // need, until it timed out.
@@ -200,11 +193,7 @@ impl Maintenance {
         storage.note_discarded();
         if let Some(absent) = absent {
             self.timeline.check_clock();
-            storage.note_failure(self.repair.adjust_quorum(absent.past_narrow_after));
-            storage.note_failure(
-                self.repair
-                    .rebalance(absent.lost, absent.past_replace_after),
-            );
+            storage.note_failure(self.repair.rebalance(absent));
         }
         storage.trim_tails(|| self.is_loading());
         let (repaired, has_more) = self.fill_copies(state, may_edit);

@@ -12,7 +12,8 @@ use aurora_volume::remote::placement::Spare;
 use aurora_volume::remote::rebuild::{Absences, NodeChange};
 use aurora_volume::telemetry::events::PLANNED;
 
-use crate::maintenance::{Absent, Maintenance};
+use crate::maintenance::Maintenance;
+use crate::repair::rebalance::Absent;
 
 /// What those steps keep between rounds.
 #[derive(Default)]

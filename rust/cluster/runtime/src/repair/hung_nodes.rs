@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   a call is overdue -> hung: gets no requests, nobody waits for it -> all calls return -> it catches up
-//!                          '-- if it lasts: its copies move (`rebalance`), or its zone is excluded (`degraded_quorum`)
+//!                          '-- if it lasts: its copies move, or its zone is excluded (`rebalance`)
 //! ```
 //! A hung node's earlier acknowledgements still count, and the node leaves a group only by a normal membership change
 //! [14]. Mistaking a slow node for a hung one therefore costs work, but never a commit.
@@ -18,6 +18,7 @@ use aurora_volume::volume::log_device::device_of;
 use parking_lot::Mutex;
 
 use crate::repair::Repair;
+use crate::repair::rebalance::Absent;
 
 /// How long each node has been hung or unreachable. No other lock is taken under this one.
 #[derive(Default)]
@@ -98,6 +99,15 @@ impl Repair {
         self.storage.disk_faults.watchdogs.end();
         for node in self.volume.nodes().iter() {
             node.reach.set_hung(false);
+        }
+    }
+
+    /// The nodes in this process that the cluster must do without.
+    pub(crate) fn absent(&self) -> Absent {
+        Absent {
+            lost: self.volume.permanently_lost(),
+            past_narrow_after: self.unavailable_for(self.storage.options.narrow_after),
+            past_replace_after: self.unavailable_for(self.storage.options.replace_after),
         }
     }
 

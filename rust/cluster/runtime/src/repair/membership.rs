@@ -1,7 +1,8 @@
-//! Changes the membership of protection groups, by running [`MembershipChange`] against the cluster's writer, manifest and
-//! nodes.
+//! Lets the coordinator change the membership of protection groups, in the cluster's writer, manifest and nodes.
 
-use aurora_coordinator::{Change, Groups, MembershipChange, Outcome};
+use aurora_control::backfill::Holdings;
+use aurora_control::moves::Step;
+use aurora_coordinator::{Change, Groups};
 use aurora_os::error::{Error, Result};
 use aurora_proto::{Manifest, Membership, NodeId};
 use aurora_redo::PgId;
@@ -10,55 +11,18 @@ use aurora_volume::volume::excluded_nodes_of;
 
 use crate::repair::Repair;
 
-/// Gives [`MembershipChange`] access to the cluster while the manifest is locked.
-struct LockedCluster<'a> {
-    repair: &'a Repair,
-    meta: &'a mut Meta,
+/// The cluster while the manifest is locked.
+pub(super) struct LockedCluster<'a> {
+    pub(super) repair: &'a Repair,
+    pub(super) meta: &'a mut Meta,
 }
 
 impl Repair {
-    /// Advances the running membership change by one step, if `handles_change` accepts its kind (moving copies, or
-    /// changing zones). If none is running, first starts the one that `plan` returns.
-    pub(super) fn change_membership(
-        &self,
-        meta: &mut Meta,
-        handles_change: fn(&Change) -> bool,
-        plan: impl FnOnce(&Manifest) -> Option<Change>,
-    ) -> Result<()> {
-        let (mut cluster, mut slot) = (
-            LockedCluster { repair: self, meta },
-            self.membership_change.lock(),
-        );
-        if slot.is_none() {
-            let planned = plan(&cluster.meta.manifest);
-            let begin = |change| MembershipChange::begin(change, &mut cluster);
-            *slot = planned.map(begin).transpose()?;
-        }
-        let Some(running) = slot.as_mut().filter(|it| handles_change(it.change())) else {
-            return Ok(());
-        };
-        match (running.step(&mut cluster)?, running.change()) {
-            (Outcome::Waiting, _) => return Ok(()),
-            (Outcome::GivenUp, _) => {}
-            (Outcome::Made(before), Change::Moves(steps)) => {
-                self.report_moves(steps, [&before, &cluster.meta.manifest])
-            }
-            (Outcome::Made(before), Change::Zones(change)) => self.report_zones(change, &before),
-        }
-        *slot = None;
-        Ok(())
-    }
-
     pub(crate) fn drop_copy(&self, pg: PgId, node: NodeId) {
         self.catch_ups.forget(|of, on| (of, on) == (pg, node));
         if let Some(node) = self.volume.node(node) {
             node.with_state(|state| state.leave(pg));
         }
-    }
-
-    /// Whether a node is available and has every durable record of a group.
-    pub(crate) fn has_all(&self, pg: PgId, node: NodeId) -> bool {
-        !self.rebuilds.is_hydrating(node) && self.storage.link.has_all(pg, node)
     }
 }
 
@@ -121,5 +85,30 @@ impl Groups for LockedCluster<'_> {
     fn admit(&mut self, copies: &[(PgId, NodeId)], version: u64) -> bool {
         let remote = self.repair.storage.remote.as_ref();
         remote.is_none_or(|remote| remote.admit(copies, version))
+    }
+
+    fn has_all(&self, pg: PgId, node: NodeId) -> bool {
+        !self.repair.rebuilds.is_hydrating(node) && self.repair.storage.link.has_all(pg, node)
+    }
+
+    fn review(&mut self, steps: &mut Vec<Step>) {
+        if !steps.is_empty() {
+            let manifest = &self.meta.manifest;
+            let available = &self.repair.storage.link.available_nodes(manifest);
+            Holdings {
+                manifest,
+                available,
+            }
+            .retain_safe(steps);
+        }
+    }
+
+    fn on_made(&mut self, change: &Change, before: &Manifest) {
+        match change {
+            Change::Moves(steps) => {
+                (self.repair).report_moves(steps, [before, &self.meta.manifest])
+            }
+            Change::Zones(change) => self.repair.report_zones(change, before),
+        }
     }
 }

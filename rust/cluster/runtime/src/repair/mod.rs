@@ -6,7 +6,6 @@
 
 mod backfill;
 pub(crate) mod corruption;
-pub(crate) mod degraded_quorum;
 pub(crate) mod empty_node;
 pub(crate) mod gossip;
 pub(crate) mod hung_nodes;
@@ -20,7 +19,8 @@ mod wal;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use aurora_coordinator::MembershipChange;
+use aurora_control::moves::Mover;
+use aurora_coordinator::Rebalancer;
 use aurora_os::error::Result;
 use aurora_proto::Job;
 use aurora_volume::storage::Storage;
@@ -32,7 +32,6 @@ use crate::repair::backfill::Backfills;
 use crate::repair::gossip::CatchUps;
 use crate::repair::hung_nodes::HungNodes;
 use crate::repair::node_rebuild::Rebuilds;
-use crate::repair::rebalance::Rebalancer;
 use crate::repair::wal::WalFaults;
 
 /// The state of repairs, rebuilds and rebalancing.
@@ -40,14 +39,15 @@ pub(crate) struct Repair {
     storage: Arc<Storage>,
     volume: Arc<ClusterVolume>,
     faults: Arc<Faults>,
-    /// The running membership change, if any. Lock the manifest before this.
-    membership_change: Mutex<Option<MembershipChange>>,
+    /// Lock the manifest before this.
+    rebalancer: Mutex<Rebalancer>,
+    /// Its plan after the last round, for the status, which must not wait for a write of the manifest.
+    planned_moves: Mutex<Mover>,
     pub(crate) catch_ups: CatchUps,
     pub(crate) rebuilds: Rebuilds,
     pub(crate) backfills: Backfills,
     wal_faults: WalFaults,
     hung_nodes: HungNodes,
-    rebalancer: Rebalancer,
     pub(crate) repaired_records: AtomicU64,
     pub(crate) repaired_parts: AtomicU64,
 }
@@ -60,12 +60,12 @@ impl Repair {
             storage,
             faults,
             catch_ups: CatchUps::new(&jobs),
-            membership_change: Mutex::default(),
+            rebalancer: Mutex::default(),
+            planned_moves: Mutex::default(),
             rebuilds: Rebuilds::default(),
             backfills: Backfills::default(),
             wal_faults: WalFaults::default(),
             hung_nodes: HungNodes::default(),
-            rebalancer: Rebalancer::default(),
             repaired_records: AtomicU64::new(0),
             repaired_parts: AtomicU64::new(0),
         }
@@ -84,9 +84,7 @@ impl Repair {
             self.storage.check_open()?;
             self.fetch_missing_blobs();
             self.rebuild_lost(true);
-            let away = self.unavailable_for(self.storage.options.replace_after);
-            let rebalanced = self.rebalance(self.volume.permanently_lost(), away);
-            self.storage.note_failure(rebalanced);
+            self.storage.note_failure(self.rebalance(self.absent()));
             filled = self.catch_up_all();
         }
         // Corruption is repaired even if a hydration has failed.

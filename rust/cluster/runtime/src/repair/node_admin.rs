@@ -12,8 +12,7 @@ use std::io::ErrorKind::NotFound;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_control::nodes::{with_node, without_node};
-use aurora_control::placement::has_spare;
+use aurora_control::nodes::{with_drain, with_node, without_node};
 use aurora_os::error::{AtPath, Error, Result};
 use aurora_os::util::text::plural;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, VolumeState};
@@ -31,17 +30,14 @@ use parking_lot::MutexGuard;
 use crate::repair::Repair;
 use crate::repair::node_rebuild::failure;
 
-/// Checks that the node's zone keeps enough nodes for its copies of a group: two, or one full and one log-only node.
-fn check_zone_keeps_enough(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<()> {
+/// The error of a node whose zone would not keep enough nodes for a group: two, or one full and one log-only node.
+fn too_few_left(manifest: &Manifest, id: NodeId) -> Error {
     let expected = match manifest.tails().is_empty() {
         true => "a node whose zone keeps two other nodes",
         false => "a node whose zone keeps another node of the same kind",
     };
-    if !has_spare(manifest, id, leaving) {
-        let got = manifest.node(id).map(|info| info.path.clone());
-        return Err(Error::invalid("node", expected, got.unwrap_or_default()));
-    }
-    Ok(())
+    let got = manifest.node(id).map(|info| info.path.clone());
+    Error::invalid("node", expected, got.unwrap_or_default())
 }
 
 /// Validates the zone and the node count, and chooses the id of a new node.
@@ -252,18 +248,10 @@ impl Repair {
         let _work = self.storage.lock_maintenance()?;
         let mut meta = self.open_meta("drain_node")?;
         let manifest = &meta.manifest;
-        let draining = manifest.draining();
-        if draining.contains(id) != undo {
+        if manifest.draining().contains(id) != undo {
             return Ok(());
         }
-        let draining = match undo {
-            true => draining.without(id),
-            false => draining.with(id),
-        };
-        check_zone_keeps_enough(manifest, id, draining)?;
-        let next = manifest
-            .with_nodes(manifest.nodes.clone())
-            .with_draining(draining);
+        let next = with_drain(manifest, id, !undo).ok_or_else(|| too_few_left(manifest, id))?;
         meta.advance(next)?;
         let holds = meta.manifest.pgs.iter().any(|pg| pg.holds(id));
         let what = if undo {
@@ -303,8 +291,9 @@ impl Repair {
                 format!("node {node} is unresponsive; retry when its disk responds or is gone");
             return Err(Error::unavailable("node", fault, expected, got));
         }
-        let draining = meta.manifest.draining();
-        check_zone_keeps_enough(&meta.manifest, id, draining.with(id))?;
+        if with_drain(&meta.manifest, id, true).is_none() {
+            return Err(too_few_left(&meta.manifest, id));
+        }
         self.erase_node(&mut meta, id)
     }
 }

@@ -1,41 +1,67 @@
-//! Moves copies between nodes while the cluster is open. A new node gets its share, a draining node is
-//! emptied, and the copies of a lost or hung node that cannot be rebuilt in place go to others in its zone.
+//! Runs the coordinator's `Rebalancer` while the cluster is open, and reports what it has changed.
 //!
-//! `control::moves` plans the moves, and `MembershipChange` begins and ends each move. In between, the new copy is filled
-//! like a rebuilt node. Commits go on, because four of the five other copies are a quorum of both the old and the new
-//! membership [14].
+//! A new node gets its share of the copies, a draining node is emptied, and the copies of a lost or hung node that cannot
+//! be rebuilt in place go to others in its zone. During a long zone outage, the write quorum is three of four.
 
-use aurora_control::backfill::Holdings;
+use aurora_control::QuorumChange;
 use aurora_control::displaced::displaced_groups;
-use aurora_control::moves::{Availability, Mover, Step};
-use aurora_coordinator::Change;
+use aurora_control::moves::{Availability, Step};
 use aurora_os::error::Result;
 use aurora_proto::{Manifest, NodeId, NodeSet, VolumeState};
-use parking_lot::Mutex;
 
 use crate::repair::Repair;
+use crate::repair::membership::LockedCluster;
 
-/// The planned moves.
-#[derive(Default)]
-pub(crate) struct Rebalancer(Mutex<Mover>);
+/// The nodes that a round must do without.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Absent {
+    /// Those whose data is gone.
+    pub(crate) lost: NodeSet,
+    /// Those whose zone may leave the quorum.
+    pub(crate) past_narrow_after: NodeSet,
+    /// Those whose copies should move away.
+    pub(crate) past_replace_after: NodeSet,
+}
 
 impl Repair {
-    /// Begins and ends moves, around the nodes that are `lost`. The copies on those that are `away` move elsewhere. The
-    /// caller holds the maintenance lock, so the timeline cannot change.
-    pub(crate) fn rebalance(&self, lost: NodeSet, away: NodeSet) -> Result<()> {
+    /// Runs a round of membership changes. The caller holds the maintenance lock, so the timeline cannot change.
+    pub(crate) fn rebalance(&self, absent: Absent) -> Result<()> {
         if self.volume.failure().is_some() {
             return Ok(());
         }
         // The lock is held to the end, so that the volume cannot grow and the manifest cannot change.
-        let mut meta = self.storage.meta.lock();
-        if meta.manifest.state != VolumeState::Open || !meta.manifest.is_spread() {
+        let meta = &mut *self.storage.meta.lock();
+        if meta.manifest.state != VolumeState::Open {
             return Ok(());
         }
-        let plan = |manifest: &Manifest| {
-            let steps = self.next_steps(manifest, (lost, away));
-            (!steps.is_empty()).then_some(Change::Moves(steps))
+        let nodes = Availability {
+            unresponsive: self.volume.unavailable_nodes(),
+            lost: absent.lost,
+            long_unresponsive: absent.past_replace_after,
+            across_zones: self.storage.options.repair_across_zones,
         };
-        self.change_membership(&mut meta, |it| matches!(it, Change::Moves(_)), plan)
+        let (mut rebalancer, repair) = (self.rebalancer.lock(), self);
+        let cluster = &mut LockedCluster { repair, meta };
+        let outcome = rebalancer.round(cluster, &nodes, absent.past_narrow_after);
+        *self.planned_moves.lock() = rebalancer.plan().clone();
+        outcome
+    }
+
+    /// Records the event of a zone that has left or rejoined the quorum.
+    pub(super) fn report_zones(&self, change: &QuorumChange, manifest: &Manifest) {
+        match change {
+            QuorumChange::ExcludeZone { zone, .. } => {
+                let detail =
+                    "its copies are excluded from the quorum: writes need three of the other four";
+                self.storage.note_event("zone excluded", zone, detail);
+            }
+            QuorumChange::ReadmitZone { nodes } => {
+                let node = nodes.first().and_then(|node| manifest.node(node));
+                let detail = "all copies are in the quorum: writes need four of six";
+                self.storage
+                    .note_event("zone included", node.map_or("", |info| &info.az), detail);
+            }
+        }
     }
 
     /// Records the events of moves that have begun or ended.
@@ -77,27 +103,7 @@ impl Repair {
 
     /// The number of copy moves that are running or planned.
     pub(crate) fn moving(&self, manifest: &Manifest) -> usize {
-        self.rebalancer.0.lock().pending(manifest)
-    }
-
-    fn next_steps(&self, manifest: &Manifest, (lost, away): (NodeSet, NodeSet)) -> Vec<Step> {
-        let nodes = Availability {
-            unresponsive: self.volume.unavailable_nodes(),
-            lost,
-            long_unresponsive: away,
-            across_zones: self.storage.options.repair_across_zones,
-        };
-        let has_all = |pg, id| self.has_all(pg, id);
-        let mut steps = (self.rebalancer.0.lock()).next_steps(manifest, &nodes, has_all);
-        if !steps.is_empty() {
-            let available = &self.storage.link.available_nodes(manifest);
-            Holdings {
-                manifest,
-                available,
-            }
-            .retain_safe(&mut steps);
-        }
-        steps
+        self.planned_moves.lock().pending(manifest)
     }
 }
 
@@ -130,10 +136,7 @@ mod tests {
         meta.advance(next.with_draining(NodeSet::one(id))).unwrap();
         drop(meta);
         loop {
-            parts
-                .repair
-                .rebalance(NodeSet::EMPTY, NodeSet::EMPTY)
-                .unwrap();
+            parts.repair.rebalance(Absent::default()).unwrap();
             if is_done(parts.storage.manifest().membership(GROUP).unwrap()) {
                 return;
             }

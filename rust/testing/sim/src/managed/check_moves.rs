@@ -64,7 +64,7 @@ impl Simulation {
     }
 
     /// Checks the membership steps that the mover has just chosen.
-    pub(super) fn check_steps(&mut self, steps: &[Step]) -> Result<(), String> {
+    pub(crate) fn check_steps(&mut self, steps: &[Step]) -> Result<(), String> {
         if steps.iter().any(|step| !step.is_begin) {
             return Ok(());
         }

@@ -8,7 +8,7 @@
 //! | `heartbeats` | `Detector`: a new instance replaces an unresponsive writer process | `outages` |
 //! | `promotions` | `Detector` and `choose`: a replica replaces an unresponsive engine | itself |
 //! | `disks` | `PendingCalls` and `Downtimes`: detection of hung disks and long absences | `check_moves` |
-//! | `nodes` | `Mover`, `next_quorum_change`, and adding and draining nodes | `check_moves`, `check_zones` |
+//! | `nodes`, `writer::rebalance` | `Rebalancer`, while an operator adds and drains nodes | `check_moves`, `check_zones` |
 //! | `repairs` | `Budget`: the rate at which copies get pages | `check_repairs` |
 //! | `writer::rebuilds` | `Replacer`: a lost node is rebuilt in place | `check_rebuilds` |
 //! | `tails` | faults that leave records only on log-only copies | `check_discarded` |
@@ -28,7 +28,6 @@ mod repairs;
 mod streaks;
 mod tails;
 
-use aurora_control::moves::Mover;
 use aurora_coordinator::servers::TICK;
 use aurora_proto::{NodeId, NodeSet};
 
@@ -172,7 +171,6 @@ pub(crate) struct Managed {
     heartbeats: heartbeats::Heartbeats,
     outages: outages::Outages,
     disks: disks::Disks,
-    mover: Mover,
     seen: check_moves::MoveChecker,
     repairs: repairs::Repairs,
     meter: check_repairs::LeakyBucket,
@@ -185,7 +183,6 @@ impl Managed {
             heartbeats: heartbeats::Heartbeats::new(config),
             outages: outages::Outages::default(),
             disks: disks::Disks::default(),
-            mover: Mover::default(),
             seen: check_moves::MoveChecker::default(),
             repairs: repairs::Repairs::default(),
             meter: check_repairs::LeakyBucket::default(),
@@ -223,7 +220,7 @@ impl Simulation {
                 self.preallocate_segment(writer);
             }
             self.remove_drained();
-            self.advance_membership(writer);
+            self.rebalance(writer, self.unreachable_for(EXCLUDE_ZONE_TICKS));
         }
         self.repair_some(writer);
         self.queue.after(self.config.tick_us(), Event::ControlTick);

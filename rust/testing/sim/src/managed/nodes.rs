@@ -1,14 +1,10 @@
-//! Simulates an operator who adds, drains and removes nodes, and drives the resulting copy moves.
+//! Simulates an operator who adds, drains and removes nodes.
 
 use aurora_control::moves::Step;
-use aurora_control::nodes::{with_node, without_node};
-use aurora_control::placement::has_spare;
-use aurora_control::{QuorumChange, next_quorum_change};
-use aurora_coordinator::Change;
+use aurora_control::nodes::{with_drain, with_node, without_node};
 use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet};
 
-use super::{EXCLUDE_ZONE_TICKS, Occurrence};
-use crate::env::net::InstanceId;
+use super::Occurrence;
 use crate::simulation::{Simulation, node_info};
 use crate::writer::instance::Instance;
 
@@ -49,15 +45,9 @@ impl Simulation {
             return;
         };
         let latest = self.meta.latest();
-        let mut draining = latest.draining();
-        if !draining.remove(id) {
-            draining.insert(id);
-        }
-        let next = latest
-            .with_nodes(latest.nodes.clone())
-            .with_draining(draining);
-        if has_spare(&latest, id, draining) && self.write_manifest(next) {
-            self.note(format_args!("{draining} drain"));
+        let drains = !latest.draining().contains(id);
+        if with_drain(&latest, id, drains).is_some_and(|next| self.write_manifest(next)) {
+            self.note(format_args!("{} drain", self.meta.latest().draining()));
         }
     }
 
@@ -93,43 +83,6 @@ impl Simulation {
 
     pub(super) fn any_of(&mut self, nodes: NodeSet) -> Option<NodeId> {
         nodes.iter().nth(self.fault_rng.index(nodes.len().max(1)))
-    }
-
-    /// Prepares the next membership change, unless the previous one is still waiting for its quorums.
-    pub(super) fn advance_membership(&mut self, writer: InstanceId) {
-        if self.is_changing_membership(writer) {
-            return self.ask_all_copies(writer);
-        }
-        if let Some(change) = self.next_change(writer) {
-            self.prepare_change(writer, change);
-        }
-    }
-
-    fn next_change(&mut self, writer: InstanceId) -> Option<Change> {
-        let (manifest, nodes) = (self.meta.latest(), self.presence());
-        let writing = self.instances[&writer].written()?;
-        let scls = self.scls(nodes.unresponsive);
-        let has_all = |pg, id| scls.get(&(pg, id)) >= Some(&writing.writer().pgcl(pg));
-        // Count a responsive node as complete in an empty group, even if it has no copy yet. The simulator creates a
-        // copy at the group's first message, whereas production creates it with the segment.
-        let is_complete = |pg, id| {
-            has_all(pg, id)
-                || writing.writer().pgcl(pg).is_none() && !nodes.unresponsive.contains(id)
-        };
-        match next_quorum_change(
-            &manifest,
-            self.unreachable_for(EXCLUDE_ZONE_TICKS),
-            is_complete,
-        ) {
-            Some(QuorumChange::ExcludeZone { nodes, .. }) if !self.may_exclude_zone(nodes) => {}
-            Some(change) => return Some(Change::Zones(change)),
-            None => {}
-        }
-        let steps = self.managed.mover.next_steps(&manifest, &nodes, has_all);
-        if let Err(what) = self.check_steps(&steps) {
-            self.fail(format!("moves: {what}"));
-        }
-        (!steps.is_empty()).then_some(Change::Moves(steps))
     }
 
     /// Updates the coverage counters for steps that were applied to the manifest `before`.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use aurora_control::repair::Budget;
 use aurora_node::{Caller, Out, ToNode};
 use aurora_page::{Lsn, PageId};
-use aurora_proto::{Ask, NodeId, NodeSet};
+use aurora_proto::{Ask, NodeId};
 use aurora_redo::PgId;
 
 use super::Occurrence;
@@ -80,28 +80,13 @@ impl Simulation {
     }
 
     /// Returns a copy's SCL, or `None` unless the copy is open in the current epoch.
-    pub(super) fn scl(&self, pg: PgId, id: NodeId) -> Option<Lsn> {
+    pub(crate) fn scl(&self, pg: PgId, id: NodeId) -> Option<Lsn> {
         let copy = self.machines[self.home[&id]]
             .nodes
             .get(&id)?
             .copies
             .get(&pg)?;
         (copy.is_open() && copy.state().epoch == self.meta.epoch()).then(|| copy.scl())
-    }
-
-    /// The SCLs of all copies, except those on the nodes in `without`.
-    pub(super) fn scls(&self, without: NodeSet) -> BTreeMap<(PgId, NodeId), Lsn> {
-        let groups = (0..).map(PgId).zip(self.meta.latest().pgs.clone());
-        let copies = groups.flat_map(|(pg, membership)| {
-            membership
-                .nodes()
-                .difference(without)
-                .iter()
-                .map(move |id| (pg, id))
-        });
-        copies
-            .filter_map(|(pg, id)| Some(((pg, id), self.scl(pg, id)?)))
-            .collect()
     }
 
     /// Runs one round of repairs, until the byte budget is used up.

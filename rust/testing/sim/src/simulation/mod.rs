@@ -38,7 +38,6 @@ use crate::storage::machine::{CLUSTER, Machine, address_of};
 use crate::writer::instance::{Instance, Phase, Step, Writing};
 use crate::writer::loads::Loads;
 use crate::writer::questions::ServerQueries;
-use crate::writer::rebalance::PendingMembershipChange;
 
 /// The origin (volume id) of the records of a run.
 pub const ORIGIN: VolumeId = VolumeId(1);
@@ -82,7 +81,6 @@ pub struct Simulation {
     pub(crate) ends: BTreeMap<u64, End>,
     pub(crate) ends_begun: u64,
     pub(crate) paused: BTreeMap<Process, u64>,
-    pub(crate) membership_change: Option<PendingMembershipChange>,
     pub(crate) managed: Managed,
     /// The highest VDL reached so far.
     pub(crate) durable: Lsn,
@@ -195,7 +193,6 @@ impl Simulation {
             ends: BTreeMap::new(),
             ends_begun: 0,
             paused: BTreeMap::new(),
-            membership_change: None,
             managed: Managed::new(&config),
             durable: Lsn::NONE,
             progress: Progress::default(),
@@ -414,7 +411,7 @@ impl Simulation {
         let mut step = Step::Nothing;
         match self.instances[&id].phase {
             Phase::Writing(_) => {
-                self.regroup();
+                self.continue_membership_change(id);
                 self.trim_tails(id, &mut sends);
                 self.write(id, &mut sends);
             }

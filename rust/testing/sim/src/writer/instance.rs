@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_coordinator::servers::{self, Outbox, Refusal, VolumeRecovery};
-use aurora_coordinator::{ManifestWriter, Roster, Send, TailTrim, Written};
+use aurora_coordinator::{ManifestWriter, Rebalancer, Roster, Send, TailTrim, Written};
 use aurora_node::{Caller, Reply, ToNode};
 use aurora_page::Lsn;
 use aurora_proto::{Ack, Manifest, NodeId, Plan, Writer, WriterStart};
@@ -49,6 +49,8 @@ pub struct Writing {
     pub roster: Roster,
     /// The state of the trimming of log-only copies.
     pub tail_trim: TailTrim,
+    /// The changes of membership.
+    pub rebalancer: Rebalancer,
     /// The number of MTRs appended without an engine.
     pub appended: u64,
 }
@@ -278,6 +280,7 @@ impl Writing {
             latest_pages: LatestPages::new(),
             roster: Roster::new(manifest),
             tail_trim: TailTrim::default(),
+            rebalancer: Rebalancer::default(),
             appended: 0,
         }
     }

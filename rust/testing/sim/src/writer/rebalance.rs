@@ -1,9 +1,10 @@
-//! Drives [`MembershipChange`] under load: zones leave and rejoin the quorum, and copies move between nodes.
+//! Gives a writer's [`Rebalancer`] its volume. In managed runs it decides on the changes of membership. In the others
+//! they are random, and need not make sense.
 
-use aurora_control::moves::Step;
+use aurora_control::moves::{self, Step};
 use aurora_control::nodes::next_membership;
-use aurora_control::{QuorumChange, next_quorum_change};
-use aurora_coordinator::{Change, Groups, MembershipChange, Outcome};
+use aurora_control::{Move, QuorumChange, next_quorum_change};
+use aurora_coordinator::{Change, Groups, Rebalancer};
 use aurora_proto::{Manifest, Membership, MetaStore, NodeId, NodeSet};
 use aurora_redo::PgId;
 
@@ -11,14 +12,14 @@ use crate::env::net::InstanceId;
 use crate::simulation::Simulation;
 use crate::writer::instance::{self, Instance, Phase};
 
-/// A membership change in progress, and the writer that started it.
-pub(crate) type PendingMembershipChange = (InstanceId, MembershipChange);
-
 /// The simulator's implementation of [`Groups`], for the current writer.
 struct MembershipDriver<'w> {
     sim: &'w mut Simulation,
     writer: InstanceId,
     manifest: Manifest,
+    unresponsive: NodeSet,
+    /// The new copies that have begun to count.
+    newcomers: Vec<(PgId, NodeId)>,
 }
 
 impl Groups for MembershipDriver<'_> {
@@ -70,6 +71,7 @@ impl Groups for MembershipDriver<'_> {
         self.sim.drop_copy(pg, node);
         let machine = &mut self.sim.machines[self.sim.home[&node]];
         machine.alive(node).ok_or(())?.copy(pg);
+        self.newcomers.push((pg, node));
         Ok(())
     }
 
@@ -87,13 +89,38 @@ impl Groups for MembershipDriver<'_> {
     }
 
     fn admit(&mut self, copies: &[(PgId, NodeId)], version: u64) -> bool {
-        match self.sim.instances.get_mut(&self.writer) {
+        let is_admitted = match self.sim.instances.get_mut(&self.writer) {
             Some(Instance {
                 phase: Phase::Writing(it),
                 watch,
                 ..
             }) => watch.fleet.admit(&mut it.roster, copies, version),
             _ => false,
+        };
+        self.newcomers.extend(copies.iter().filter(|_| is_admitted));
+        is_admitted
+    }
+
+    fn has_all(&self, pg: PgId, node: NodeId) -> bool {
+        let writing = self.sim.instances[&self.writer].written();
+        let pgcl = writing.map(|it| it.writer().pgcl(pg));
+        // Count a node as complete in an empty group, even if it has no copy yet. The simulator creates a copy at the
+        // group's first message, whereas production creates it with the segment.
+        let scl = self.sim.scl(pg, node).unwrap_or_default();
+        !self.unresponsive.contains(node) && pgcl.is_some_and(|pgcl| scl >= pgcl)
+    }
+
+    /// No step waits for a backfill, because the simulator runs none.
+    fn review(&mut self, steps: &mut Vec<Step>) {
+        if let Err(what) = self.sim.check_steps(steps) {
+            self.sim.fail(format!("moves: {what}"));
+        }
+    }
+
+    fn on_made(&mut self, change: &Change, before: &Manifest) {
+        (self.sim).note(format_args!("{} makes {change:?}", self.writer));
+        if self.sim.config.kind.is_managed() {
+            self.sim.count_moves(before, change.steps());
         }
     }
 }
@@ -155,44 +182,69 @@ impl Simulation {
         }
         self.ask_copies(writer);
         if let Some(change) = self.choose_change() {
-            self.prepare_change(writer, change);
+            self.note(format_args!("{writer} prepares {change:?}"));
+            self.with_rebalancer(writer, |it, volume| {
+                it.begin(change, volume).and_then(|()| it.step(volume))
+            });
+        }
+    }
+
+    /// Runs a round of a managed run. No zone leaves the quorum if that would exceed the fault model.
+    pub(crate) fn rebalance(&mut self, writer: InstanceId, mut past_narrow_after: NodeSet) {
+        if self.is_changing_membership(writer) {
+            self.ask_all_copies(writer);
+        }
+        let change = next_quorum_change(&self.meta.latest(), past_narrow_after, |_, _| false);
+        if matches!(change, Some(QuorumChange::ExcludeZone { nodes, .. }) if !self.may_exclude_zone(nodes))
+        {
+            past_narrow_after = NodeSet::EMPTY;
+        }
+        let nodes = self.presence();
+        self.with_rebalancer(writer, |it, volume| {
+            volume.unresponsive = nodes.unresponsive;
+            it.round(volume, &nodes, past_narrow_after)
+        });
+    }
+
+    /// Runs at each tick of a writer.
+    pub(crate) fn continue_membership_change(&mut self, writer: InstanceId) {
+        if self.is_changing_membership(writer) {
+            self.with_rebalancer(writer, |it, volume| it.step(volume));
         }
     }
 
     /// Whether this writer has a membership change that is still waiting for its quorums.
     pub(crate) fn is_changing_membership(&self, writer: InstanceId) -> bool {
-        self.membership_change
-            .as_ref()
-            .is_some_and(|(by, _)| *by == writer)
+        let writing = self.instances[&writer].written();
+        writing.is_some_and(|it| it.rebalancer.running().is_some())
     }
 
-    /// Returns the handle through which `writer` changes memberships, or `None` if it is no longer the current writer.
-    fn membership_driver(&mut self, writer: InstanceId) -> Option<MembershipDriver<'_>> {
-        let manifest = self.meta.latest();
-        let epoch = self.writing_of(writer)?.writer().epoch();
-        (epoch == manifest.epoch).then_some(MembershipDriver {
-            sim: self,
-            writer,
-            manifest: (*manifest).clone(),
-        })
-    }
-
-    pub(crate) fn prepare_change(&mut self, writer: InstanceId, change: Change) {
-        self.note(format_args!("{writer} prepares {change:?}"));
-        let begin = |mut it: MembershipDriver<'_>| MembershipChange::begin(change, &mut it).ok();
-        let Some(begun) = self.membership_driver(writer).and_then(begin) else {
+    /// Calls the rebalancer of the current writer, and checks the copies that it has added. It retries what has failed.
+    fn with_rebalancer(
+        &mut self,
+        writer: InstanceId,
+        call: impl FnOnce(&mut Rebalancer, &mut MembershipDriver<'_>) -> Result<(), ()>,
+    ) {
+        let manifest = Manifest::clone(&self.meta.latest());
+        let writing = self.writing_of(writer);
+        let Some(writing) = writing.filter(|it| it.writer().epoch() == manifest.epoch) else {
             return;
         };
-        let newcomers = begun.is_admitted().then(|| begun.change().newcomers());
-        self.membership_change = Some((writer, begun));
-        self.regroup();
-        self.check_newcomers(writer, &newcomers.unwrap_or_default());
-    }
-
-    fn check_newcomers(&mut self, writer: InstanceId, newcomers: &[(PgId, NodeId)]) {
-        for &(pg, to) in newcomers {
+        let mut rebalancer = std::mem::take(&mut writing.rebalancer);
+        let mut volume = MembershipDriver {
+            sim: self,
+            writer,
+            manifest,
+            unresponsive: NodeSet::EMPTY,
+            newcomers: Vec::new(),
+        };
+        let _ = call(&mut rebalancer, &mut volume);
+        for (pg, to) in volume.newcomers {
             self.repeat_old_acks(to, Some(pg));
             self.check_not_overcounted(writer, to, Some(pg));
+        }
+        if let Some(writing) = self.writing_of(writer) {
+            writing.rebalancer = rebalancer;
         }
     }
 
@@ -205,7 +257,7 @@ impl Simulation {
         }
     }
 
-    pub(crate) fn ask_all_copies(&mut self, writer: InstanceId) {
+    fn ask_all_copies(&mut self, writer: InstanceId) {
         if let Some(writing) = self.instances.get_mut(&writer).and_then(Instance::writing) {
             writing.roster.uninstalled = writing
                 .roster
@@ -223,26 +275,17 @@ impl Simulation {
             let pgcl = writing.writer().pgcl(pg);
             pgcl.is_none() || acked(pg, node) >= Some(pgcl)
         };
-        let moving = manifest
-            .pgs
-            .iter()
-            .enumerate()
-            .find_map(|(pg, membership)| {
-                let (from, to) = membership.moves().next()?;
-                Some((PgId(pg as u32), from, to))
-            });
-        if let Some((pg, from, to)) = moving {
-            let membership = manifest.membership(pg)?;
-            let (next, leaves) = match (complete(pg, to), complete(pg, from)) {
-                (true, _) => (membership.complete(from, to), from),
+        let mut groups = (0..).map(PgId).zip(&manifest.pgs);
+        if let Some((pg, membership)) = groups.find(|(_, it)| !it.settled()) {
+            let (from, to) = membership.moves().next()?;
+            let gone = match complete(pg, from) && !self.ending {
+                true => NodeSet::one(to),
                 // No server is rebuilt while a copy moves.
-                _ if self.config.servers && self.presence().lost.contains(to) => {
-                    (membership.revert(from, to), to)
-                }
-                (false, true) if !self.ending => (membership.revert(from, to), to),
-                _ => return None,
+                false if self.config.servers => self.presence().lost,
+                false => NodeSet::EMPTY,
             };
-            return Some(one_step(pg, next.ok()?, leaves, false));
+            let step = moves::end(pg, membership, gone, complete)?;
+            return Some(Change::Moves(vec![step]));
         }
         match next_quorum_change(&manifest, self.unreachable_nodes(), complete) {
             Some(QuorumChange::ExcludeZone { nodes, .. })
@@ -275,8 +318,8 @@ impl Simulation {
         let free = mates.filter(|mate| !membership.contains(mate) && is_like(mate));
         let free: Vec<NodeId> = free.collect();
         let to = (!free.is_empty()).then(|| *self.work.pick(&free))?;
-        let next = manifest.membership(pg)?.begin_replace(from, to).ok()?;
-        Some(one_step(pg, next, to, true))
+        let step = moves::begin(&manifest, &Move { pg, from, to })?;
+        Some(Change::Moves(vec![step]))
     }
 
     /// Drops copies from nodes that are not in their group. Such a copy remains if its machine missed the
@@ -285,11 +328,10 @@ impl Simulation {
         if !self.config.regroup {
             return;
         }
-        let coming = (self.membership_change.as_ref()).map(|(_, it)| it.change().newcomers());
-        let (coming, all): (_, NodeSet) = (
-            coming.unwrap_or_default(),
-            self.home.keys().copied().collect(),
-        );
+        let writing = self.writer().and_then(|id| self.instances[&id].written());
+        let coming = writing.and_then(|it| Some(it.rebalancer.running()?.newcomers()));
+        let coming = coming.unwrap_or_default();
+        let all: NodeSet = self.home.keys().copied().collect();
         for (pg, membership) in (0..).map(PgId).zip(self.meta.latest().pgs.clone()) {
             let elsewhere = all.difference(membership.nodes()).iter();
             for node in elsewhere.filter(|id| !coming.contains(&(pg, *id))) {
@@ -315,47 +357,11 @@ impl Simulation {
         self.home.iter().filter(silent).map(|(id, _)| *id).collect()
     }
 
-    pub(crate) fn may_exclude_zone(&self, zone: NodeSet) -> bool {
+    fn may_exclude_zone(&self, zone: NodeSet) -> bool {
         // Require an intact full copy outside the zone, because log-only copies do not retain records for an excluded
         // zone.
         let keeps_full = !self.config.kind.is_managed()
             || self.full_copy_survives(self.data_loss_nodes.union(zone));
         self.config.beyond || self.data_loss_nodes.difference(zone).len() <= 2 && keeps_full
     }
-
-    /// Advances the pending membership change. Runs at each writer tick.
-    pub(crate) fn regroup(&mut self) {
-        let Some((writer, mut change)) = self.membership_change.take() else {
-            return;
-        };
-        let was_admitted = change.is_admitted();
-        let Some(outcome) = self
-            .membership_driver(writer)
-            .map(|mut it| change.step(&mut it))
-        else {
-            return;
-        };
-        if !was_admitted && change.is_admitted() {
-            self.check_newcomers(writer, &change.change().newcomers());
-        }
-        match outcome {
-            Ok(Outcome::Waiting) | Err(()) => self.membership_change = Some((writer, change)),
-            Ok(Outcome::GivenUp) => self.note(format_args!("{writer} gives up {change:?}")),
-            Ok(Outcome::Made(before)) => {
-                self.note(format_args!("{writer} makes {change:?}"));
-                if self.config.kind.is_managed() {
-                    self.count_moves(&before, change.change().steps());
-                }
-            }
-        }
-    }
-}
-
-fn one_step(pg: PgId, next: Membership, leaves: NodeId, is_begin: bool) -> Change {
-    Change::Moves(vec![Step {
-        pg,
-        next,
-        leaves,
-        is_begin,
-    }])
 }
