@@ -77,6 +77,11 @@ impl Downtimes {
         self.0.get(&id).copied()
     }
 
+    /// The nodes that are unreachable.
+    pub fn nodes(&self) -> NodeSet {
+        self.0.keys().copied().collect()
+    }
+
     /// The nodes that have been unreachable for at least `long`.
     pub fn at_least(&self, long: Duration) -> NodeSet {
         let unreachable = self.0.iter().filter(|(_, age)| **age >= long);

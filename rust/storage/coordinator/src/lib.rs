@@ -18,10 +18,10 @@
 //! | `questions` | whether the writer's epoch is the newest [18], and which commit belongs to a time or an LSN |
 //! | `membership` | a change of the nodes of groups: moves, and a zone that leaves or rejoins the quorum |
 //! | `rebalance` | which of those changes comes next |
-//! | `rebuild` | putting empty nodes in the place of lost ones |
 //! | `switch` | moving an open volume to a new timeline, as in a backtrack [3] |
 //! | `tails` | what log-only copies may drop or skip |
 //! | `servers` | where the nodes are, on servers or in this process: their reports, heartbeats, spares and recovery |
+//! | `rebuild` | putting empty nodes in the place of lost ones |
 
 #![forbid(unsafe_code)]
 
@@ -51,7 +51,7 @@ pub use opener::Opener;
 pub use questions::{CommitSearch, EpochCheck};
 pub use reads::{Next, Read, read_point};
 pub use rebalance::Rebalancer;
-pub use rebuild::{Rebuilder, rebuild};
+pub use rebuild::{Rebuilder, change_nodes};
 pub use roster::{Roster, ends_of};
 pub use switch::{LocalVolume, Switch, Unreachable};
 pub use tails::{TailFacts, TailTrim, release_point};

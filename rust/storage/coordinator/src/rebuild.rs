@@ -12,6 +12,8 @@
 use aurora_page::inject_bug;
 use aurora_proto::{NodeId, NodeInfo, NodeSet};
 
+use crate::servers::{NodeChange, Successor};
+
 /// The writer, its manifest and its nodes.
 pub trait Rebuilder {
     /// A node that was created.
@@ -22,29 +24,53 @@ pub trait Rebuilder {
     /// See `Writer::forget`.
     fn forget(&mut self, nodes: NodeSet) -> bool;
     /// Creates an empty node.
-    fn create(&mut self, info: &NodeInfo) -> Result<Self::Node, Self::Error>;
-    /// Writes `Manifest::renewed`.
+    fn create(&mut self, successor: &Successor) -> Result<Self::Node, Self::Error>;
+    /// Writes `Manifest::with_rebuilt_nodes`.
     fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), Self::Error>;
     /// Lets a node take part.
     fn join(&mut self, node: Self::Node);
     /// Hears that a node stays lost for now.
     fn on_failure(&mut self, _node: NodeId, _error: &Self::Error) {}
+    /// Hears that the manifest has a server's new address.
+    fn on_moved(&mut self, _node: &NodeInfo) {}
+    /// Has a writer on servers recover the volume.
+    fn recover(&mut self) {}
 }
 
-/// Rebuilds nodes as these `successors`. It does nothing while a write quorum of the others lacks something durable.
+/// Makes the first of these changes that is possible now. The others are stale after it.
+pub fn change_nodes<V: Rebuilder>(volume: &mut V, changes: &[NodeChange]) -> Result<(), V::Error> {
+    for change in changes {
+        match change {
+            NodeChange::Moved(node) => {
+                volume.record(std::slice::from_ref(node))?;
+                volume.on_moved(node);
+            }
+            NodeChange::Replaced(successors) => {
+                if !rebuild(volume, successors)? {
+                    continue;
+                }
+            }
+            NodeChange::Recovery => volume.recover(),
+        }
+        break;
+    }
+    Ok(())
+}
+
+/// Rebuilds nodes as these `successors`. Returns false, and does nothing, while a write quorum of the others lacks something durable.
 ///
 /// # Errors
 /// The last failure. The other nodes are rebuilt all the same.
-pub fn rebuild<V: Rebuilder>(volume: &mut V, successors: &[NodeInfo]) -> Result<(), V::Error> {
-    let lost: NodeSet = successors.iter().map(|info| info.id).collect();
-    let is_safe = !lost.is_empty() && volume.forget(lost);
+fn rebuild<V: Rebuilder>(volume: &mut V, successors: &[Successor]) -> Result<bool, V::Error> {
+    let lost: NodeSet = successors.iter().map(|it| it.node.id).collect();
+    let is_safe = volume.forget(lost);
     inject_bug!(RebuiltBeforeQuorum => let is_safe = true);
     if !is_safe {
-        return Ok(());
+        return Ok(false);
     }
-    let (mut infos, mut nodes, mut outcome) = (Vec::new(), Vec::new(), Ok(()));
-    for info in successors {
-        match volume.create(info) {
+    let (mut infos, mut nodes, mut outcome) = (Vec::new(), Vec::new(), Ok(true));
+    for successor @ Successor { node: info, .. } in successors {
+        match volume.create(successor) {
             Ok(node) => {
                 infos.push(info.clone());
                 nodes.push(node);

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::slice::from_ref;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
-use aurora_coordinator::{Rebuilder, rebuild};
+use aurora_control::liveness::Downtimes;
+use aurora_coordinator::servers::Successor;
+use aurora_coordinator::{Rebuilder, change_nodes};
 use aurora_os::error::{Error, Result};
-use aurora_proto::{NodeId, NodeInfo, NodeSet};
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
 use aurora_volume::remote::Remote;
-use aurora_volume::remote::placement::Spare;
-use aurora_volume::remote::rebuild::{Absences, NodeChange};
 use aurora_volume::telemetry::events::PLANNED;
 
 use crate::maintenance::Maintenance;
@@ -18,14 +19,14 @@ use crate::repair::rebalance::Absent;
 /// What those steps keep between rounds.
 #[derive(Default)]
 pub(super) struct ServersState {
-    absences: Absences,
+    absences: Downtimes,
     /// How many corrupt parts each storage server had repaired as of the previous round.
     repaired: BTreeMap<NodeId, u64>,
     /// Whether etcd was unreachable in the previous round.
     is_etcd_down: bool,
     lacks_manifest: bool,
-    /// Whether a round has looked at the nodes.
-    has_run: bool,
+    /// When a round has last looked at the nodes.
+    watched: Option<Instant>,
 }
 
 impl Maintenance {
@@ -35,19 +36,21 @@ impl Maintenance {
         remote: &Remote,
         state: &mut ServersState,
     ) -> Option<Absent> {
-        let (left, back) = state.absences.update(self.volume.unavailable_nodes());
+        let (before, absent) = (state.absences.nodes(), self.volume.unavailable_nodes());
+        let watched = state.watched.replace(Instant::now());
+        let passed = watched.map(|at| at.elapsed()).unwrap_or_default();
+        state.absences.tick(passed, absent);
         let events = &self.storage.events;
-        for node in left {
+        for node in absent.difference(before) {
             let address = self.volume.path_of(node);
             // The key of a server that was missing from the start may have expired.
-            let is_planned = state.has_run && remote.has_signed_off(&address);
+            let is_planned = watched.is_some() && remote.has_signed_off(&address);
             let detail = is_planned.then(|| format!("it has stopped {PLANNED}"));
             events.note("node unreachable", &address, detail, None);
         }
-        for node in back {
+        for node in before.difference(absent) {
             events.note("node is back", &self.volume.path_of(node), None, None);
         }
-        state.has_run = true;
         self.report_repairs(remote, state);
         let is_etcd_down = !remote.is_etcd_reachable();
         if std::mem::replace(&mut state.is_etcd_down, is_etcd_down) != is_etcd_down {
@@ -105,46 +108,13 @@ impl Maintenance {
 
     fn change_nodes(&self, remote: &Remote, state: &ServersState) -> Result<()> {
         let (manifest, options) = (self.storage.manifest(), &self.storage.options);
-        let volume = (&*self.volume, &manifest);
-        if remote.needs_recovery(volume, &state.absences, options) {
-            self.storage
-                .background
-                .recover_soon
-                .store(true, Ordering::Relaxed);
-            return Ok(());
-        }
-        for change in remote.node_changes(volume, &state.absences, options) {
-            match change {
-                NodeChange::Moved(node) => {
-                    let was = manifest.node(node.id).map_or("", |info| &info.path);
-                    self.record_nodes(remote, from_ref(&node))?;
-                    self.storage
-                        .note_event("node moved", &node.path, format!("it was at {was}"));
-                }
-                NodeChange::Replaced(spare, node, why) => {
-                    let mut on_spare = SpareRebuild {
-                        maintenance: self,
-                        remote,
-                        spare: *spare,
-                        why,
-                        has_joined: false,
-                    };
-                    rebuild(&mut on_spare, &[node])?;
-                    if !on_spare.has_joined {
-                        continue;
-                    }
-                }
-            }
-            break;
-        }
-        Ok(())
-    }
-
-    fn record_nodes(&self, remote: &Remote, nodes: &[NodeInfo]) -> Result<()> {
-        let next = self.storage.edit(|it| Ok(it.with_rebuilt_nodes(nodes)))?;
-        self.volume.set_listed_nodes(&next.nodes);
-        remote.adopt(&next);
-        Ok(())
+        let changes = remote.node_changes((&self.volume, &manifest), &state.absences, options);
+        let mut servers = SpareRebuild {
+            maintenance: self,
+            remote,
+            before: &manifest,
+        };
+        change_nodes(&mut servers, &changes)
     }
 }
 
@@ -153,38 +123,47 @@ impl Maintenance {
 struct SpareRebuild<'a> {
     maintenance: &'a Maintenance,
     remote: &'a Remote,
-    spare: Spare,
-    why: String,
-    has_joined: bool,
+    /// The manifest for which the changes were chosen.
+    before: &'a Manifest,
 }
 
 impl Rebuilder for SpareRebuild<'_> {
-    /// The node's address.
-    type Node = String;
+    /// The node's address, and why it was replaced.
+    type Node = (String, String);
     type Error = Error;
 
     fn forget(&mut self, nodes: NodeSet) -> bool {
         self.remote.retire(&self.maintenance.volume, nodes)
     }
 
-    fn create(&mut self, info: &NodeInfo) -> Result<String> {
-        let manifest = self
-            .maintenance
-            .storage
-            .manifest()
-            .with_rebuilt_nodes(from_ref(info));
-        self.remote.assign(&manifest, from_ref(&self.spare))?;
-        Ok(info.path.clone())
+    fn create(&mut self, Successor { node, spare, why }: &Successor) -> Result<Self::Node> {
+        let manifest = self.maintenance.storage.manifest();
+        let next = manifest.with_rebuilt_nodes(from_ref(node));
+        self.remote.assign(&next, from_ref(spare))?;
+        Ok((node.path.clone(), why.clone()))
     }
 
     fn record(&mut self, nodes: &[NodeInfo]) -> Result<()> {
-        self.maintenance.record_nodes(self.remote, nodes)
+        let storage = &self.maintenance.storage;
+        let next = storage.edit(|it| Ok(it.with_rebuilt_nodes(nodes)))?;
+        storage.volume.set_listed_nodes(&next.nodes);
+        self.remote.adopt(&next);
+        Ok(())
     }
 
-    fn join(&mut self, address: String) {
-        self.maintenance
-            .storage
-            .note_event("node replaced", &address, &self.why);
-        self.has_joined = true;
+    fn join(&mut self, (address, why): Self::Node) {
+        (self.maintenance.storage).note_event("node replaced", &address, why);
+    }
+
+    fn on_moved(&mut self, node: &NodeInfo) {
+        let was = self.before.node(node.id).map_or("", |info| &info.path);
+        (self.maintenance.storage).note_event("node moved", &node.path, format!("it was at {was}"));
+    }
+
+    fn recover(&mut self) {
+        if self.remote.could_rebuild(self.before) {
+            let background = &self.maintenance.storage.background;
+            background.recover_soon.store(true, Ordering::Relaxed);
+        }
     }
 }

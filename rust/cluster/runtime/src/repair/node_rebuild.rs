@@ -1,13 +1,13 @@
-//! Rebuilds lost nodes of an embedded cluster while it is open. [`Replacer`] decides which, [`rebuild`] replaces them, and
-//! gossip fills the new nodes.
+//! Rebuilds lost nodes of an embedded cluster while it is open. [`Replacer`] decides which, [`change_nodes`] replaces
+//! them, and gossip fills the new nodes.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_coordinator::servers::{Fleet, NodeChange, Occupant, Replacer};
-use aurora_coordinator::{Rebuilder, Roster, rebuild};
+use aurora_coordinator::servers::{Fleet, Occupant, Replacer, Successor};
+use aurora_coordinator::{Rebuilder, Roster, change_nodes};
 use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Volume, VolumeState};
@@ -187,13 +187,10 @@ impl Repair {
 
     /// Recreates the lost nodes whose disks are mounted, once a write quorum of other nodes has every durable record.
     fn recreate_lost(&self, lost: NodeSet, skip_delay: bool) -> Result<()> {
-        let absence = |id| match skip_delay {
-            true => lost.contains(id).then_some(Duration::MAX),
-            false => self.rebuilds.0.lock().get(&id)?.absence(Instant::now()),
-        };
-        // A look at a lost node's disk may hang, so it waits until that node is due.
-        let rebuild_after = self.storage.options.rebuild_after;
-        let due: NodeSet = (lost.iter().filter(|id| absence(*id) >= Some(rebuild_after))).collect();
+        let absence = |id| self.rebuilds.0.lock().get(&id)?.absence(Instant::now());
+        let rebuild_after = Some(self.storage.options.rebuild_after);
+        let is_due = |id: &NodeId| skip_delay || absence(*id) >= rebuild_after;
+        let due: NodeSet = lost.iter().filter(is_due).collect();
         if due.is_empty() {
             return Ok(());
         }
@@ -205,6 +202,7 @@ impl Repair {
             return Ok(());
         }
         let living = self.storage.live_nodes();
+        // A look at a lost node's disk may hang, so it waits until that node is due.
         let fleet = Fleet::in_process(&manifest, |info| match info.id {
             id if !lost.contains(id) => Occupant::Node(info.incarnation),
             id if due.contains(id) && self.may_rebuild(&site, &manifest, info, &living) => {
@@ -216,18 +214,14 @@ impl Repair {
             fleet: &fleet,
             manifest: &manifest,
             roster: &Roster::new(manifest.clone()),
-            absence: &absence,
-            rebuild_after,
-            replace_after: Duration::MAX,
+            absent: lost,
+            past_rebuild_after: due,
+            past_replace_after: NodeSet::EMPTY,
         };
         let changes = replacer.changes(|| self.volume.lock_writer(), 0);
-        let successors = Vec::from_iter(changes.into_iter().filter_map(|change| match change {
-            NodeChange::Replaced(_, successor, _) => Some(successor),
-            NodeChange::Moved(_) => None,
-        }));
         let (repair, meta) = (self, &mut *meta);
         // This does nothing while the other nodes lack durable records. Gossip catches them up before a later attempt.
-        rebuild(&mut InPlaceRebuild { repair, site, meta }, &successors)
+        change_nodes(&mut InPlaceRebuild { repair, site, meta }, &changes)
     }
 
     fn rebuild_failed(&self, id: NodeId, error: &Error) {
@@ -356,9 +350,9 @@ impl Rebuilder for InPlaceRebuild<'_> {
         self.repair.volume.forget(nodes)
     }
 
-    fn create(&mut self, info: &NodeInfo) -> Result<Arc<Node>> {
+    fn create(&mut self, successor: &Successor) -> Result<Arc<Node>> {
         self.repair
-            .create_node(&self.site, &self.meta.manifest, info)
+            .create_node(&self.site, &self.meta.manifest, &successor.node)
     }
 
     fn record(&mut self, nodes: &[NodeInfo]) -> Result<()> {

@@ -1,10 +1,7 @@
 //! Replaces lost nodes while the writer runs. [`Replacer`] makes the decisions.
 
-use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
-
-pub use aurora_coordinator::servers::NodeChange;
-use aurora_coordinator::servers::{Replacer, VolumeRecovery};
+use aurora_control::liveness::Downtimes;
+use aurora_coordinator::servers::{NodeChange, Replacer, VolumeRecovery};
 use aurora_os::util::clock::wall_us;
 use aurora_proto::{Manifest, NodeId, NodeSet};
 
@@ -13,69 +10,27 @@ use crate::remote::client::Route;
 use crate::remote::{Phase, Remote};
 use crate::volume::ClusterVolume;
 
-/// The time at which each unavailable node became unavailable.
-#[derive(Default)]
-pub struct Absences(BTreeMap<NodeId, Instant>);
-
-impl Absences {
-    /// How long a node has been unavailable.
-    fn of(&self, node: NodeId) -> Option<Duration> {
-        self.0.get(&node).map(Instant::elapsed)
-    }
-
-    /// The nodes that have been unavailable for at least `long`.
-    pub fn at_least(&self, long: Duration) -> NodeSet {
-        let absent = self.0.iter().filter(|(_, since)| since.elapsed() >= long);
-        absent.map(|(node, _)| *node).collect()
-    }
-
-    /// Records which nodes are unavailable now. Returns those that have become unavailable since the last call, and
-    /// those that have become available.
-    pub fn update(&mut self, unavailable: NodeSet) -> (NodeSet, NodeSet) {
-        let before: NodeSet = self.0.keys().copied().collect();
-        self.0.retain(|node, _| unavailable.contains(*node));
-        for node in unavailable {
-            self.0.entry(node).or_insert_with(Instant::now);
-        }
-        (
-            unavailable.difference(before),
-            before.difference(unavailable),
-        )
-    }
-}
-
 impl Remote {
-    /// Lists the address changes and node replacements that are due. The caller must apply at most one, because that
-    /// makes the others stale.
+    /// Lists the changes of nodes that are due.
     pub fn node_changes(
         &self,
         (volume, manifest): (&ClusterVolume, &Manifest),
-        absences: &Absences,
+        absences: &Downtimes,
         options: &OpenOptions,
     ) -> Vec<NodeChange> {
-        let changes =
-            |it: &Replacer<'_>| it.changes(|| volume.writer.lock(), wall_us().unsigned_abs());
-        (self.with_replacer(manifest, absences, options, changes)).unwrap_or_default()
-    }
-
-    fn with_replacer<T>(
-        &self,
-        manifest: &Manifest,
-        absences: &Absences,
-        options: &OpenOptions,
-        ask: impl FnOnce(&Replacer<'_>) -> T,
-    ) -> Option<T> {
         let fleet = &self.fleet_of(manifest);
-        self.with_roster(|roster| {
-            ask(&Replacer {
+        let changes = self.with_roster(|roster| {
+            let replacer = Replacer {
                 fleet,
                 manifest,
                 roster,
-                absence: &|node| absences.of(node),
-                rebuild_after: options.rebuild_after,
-                replace_after: options.replace_after,
-            })
-        })
+                absent: absences.nodes(),
+                past_rebuild_after: absences.at_least(options.rebuild_after),
+                past_replace_after: absences.at_least(options.replace_after),
+            };
+            replacer.changes(|| volume.writer.lock(), wall_us().unsigned_abs())
+        });
+        changes.unwrap_or_default()
     }
 
     /// Returns, for each responsive node, the number of corrupt parts that it has repaired since its server started.
@@ -100,18 +55,8 @@ impl Remote {
         true
     }
 
-    /// Whether the write quorum is lost, a node is due for replacement, and a recovery could restore the quorum with
-    /// the available spares.
-    pub fn needs_recovery(
-        &self,
-        (volume, manifest): (&ClusterVolume, &Manifest),
-        absences: &Absences,
-        options: &OpenOptions,
-    ) -> bool {
-        let is_due = || self.with_replacer(manifest, absences, options, |it| it.is_any_due());
-        if !volume.lacks_quorum() || is_due() != Some(true) {
-            return false;
-        }
+    /// Asks all servers for new reports, and returns whether a recovery is still the way to a write quorum.
+    pub fn could_rebuild(&self, manifest: &Manifest) -> bool {
         self.probe(|fleet| fleet.has_write_quorum(manifest));
         VolumeRecovery::could_rebuild(manifest, &self.fleet_of(manifest))
     }

@@ -62,7 +62,9 @@ mod tests {
 
     use super::*;
     use crate::Roster;
-    use crate::servers::{NodeChange, Outbox, Refusal, Remedy, Replacer, Step, VolumeRecovery};
+    use crate::servers::{
+        NodeChange, Outbox, Refusal, Remedy, Replacer, Step, Successor, VolumeRecovery,
+    };
     use crate::testing::first as manifest;
 
     fn fleet(manifest: &Manifest, lost: &[u16], unknown: &[u16]) -> Fleet {
@@ -126,24 +128,26 @@ mod tests {
         let replaced = |manifest: &Manifest, lost: &[u16], unknown: &[u16]| {
             let writer = Writer::new(WriterStart::of_new(manifest, 1 << 20));
             let fleet = &fleet(manifest, lost, unknown);
+            let absent = NodeSet::from_iter(lost.iter().chain(unknown).map(|id| NodeId(*id)));
             let replacer = Replacer {
                 fleet,
                 manifest,
                 roster: &Roster::new(manifest.clone()),
-                absence: &|id| (!fleet.serving(manifest).contains(id)).then_some(Duration::MAX),
-                rebuild_after: Duration::ZERO,
-                replace_after: Duration::ZERO,
+                absent,
+                past_rebuild_after: absent,
+                past_replace_after: absent,
             };
-            let in_place = |change| match change {
-                NodeChange::Replaced(_, node, _) => {
-                    let before = manifest.node(node.id).unwrap();
-                    assert_eq!(node.path, before.path);
-                    assert_eq!(node.incarnation, before.incarnation + 1);
-                    node.id.0
-                }
-                moved => panic!("{moved:?}"),
+            let in_place = |Successor { node, .. }: &Successor| {
+                let before = manifest.node(node.id).unwrap();
+                assert_eq!(node.path, before.path);
+                assert_eq!(node.incarnation, before.incarnation + 1);
+                node.id.0
             };
-            Vec::from_iter(replacer.changes(|| &writer, 0).into_iter().map(in_place))
+            match &replacer.changes(|| &writer, 0)[..] {
+                [] => Vec::new(),
+                [NodeChange::Replaced(together)] => together.iter().map(in_place).collect(),
+                other => panic!("{other:?}"),
+            }
         };
         let mut manifest = manifest();
         assert_eq!(replaced(&manifest, &[], &[]), []);

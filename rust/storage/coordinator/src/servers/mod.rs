@@ -29,7 +29,7 @@ pub use heartbeat::{Beat, Heartbeat};
 pub use in_process::Occupant;
 pub use probe::Probe;
 pub use recovery::{Refusal, Remedy, Step, VolumeRecovery};
-pub use replacement::{NodeChange, Replacer};
+pub use replacement::{NodeChange, Replacer, Successor};
 
 use crate::Send;
 

@@ -2,21 +2,33 @@
 //! itself by gossip.
 
 use std::ops::Deref;
-use std::time::Duration;
 
 use aurora_page::inject_bug;
-use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, Writer};
+use aurora_proto::{Manifest, Membership, NodeInfo, NodeSet, Writer};
 
 use crate::roster::Roster;
-use crate::servers::{Fleet, Route, Spare};
+use crate::servers::{Fleet, Route, Spare, VolumeRecovery};
 
 /// A change of the manifest's nodes.
 #[derive(Debug)]
 pub enum NodeChange {
     /// A node answers at another address.
     Moved(NodeInfo),
-    /// A node is replaced. Holds the spare server, the node's next incarnation, and the reason for the event log.
-    Replaced(Box<Spare>, NodeInfo, String),
+    /// These nodes are replaced together.
+    Replaced(Vec<Successor>),
+    /// The write quorum is lost, and a recovery could restore it with the spares.
+    Recovery,
+}
+
+/// What replaces a node.
+#[derive(Debug)]
+pub struct Successor {
+    /// The node's next incarnation.
+    pub node: NodeInfo,
+    /// Its server.
+    pub spare: Spare,
+    /// The reason, for the event log.
+    pub why: String,
 }
 
 /// The facts that decide.
@@ -27,62 +39,76 @@ pub struct Replacer<'a> {
     pub manifest: &'a Manifest,
     /// The writer's roster.
     pub roster: &'a Roster,
-    /// How long a node has been unavailable, if it is.
-    pub absence: &'a dyn Fn(NodeId) -> Option<Duration>,
-    /// After this long, a server that has lost its node gets a new one.
-    pub rebuild_after: Duration,
-    /// After this long, a spare replaces a node that does not answer.
-    pub replace_after: Duration,
+    /// The nodes that are unavailable.
+    pub absent: NodeSet,
+    /// Those that are due for a rebuild, if their own server has lost them.
+    pub past_rebuild_after: NodeSet,
+    /// Those that are due for a replacement by any spare.
+    pub past_replace_after: NodeSet,
 }
 
 impl Replacer<'_> {
-    /// The address changes and replacements that are due. Two replacements may name the same spare, unless each is on
-    /// the node's own server. `writer` locks the writer.
+    /// The changes that are due, for [`change_nodes`](crate::change_nodes). `writer` locks the writer.
     pub fn changes<W: Deref<Target = Writer>>(
         &self,
         writer: impl Fn() -> W,
         wall_us: u64,
     ) -> Vec<NodeChange> {
+        if self.needs_recovery(&writer) {
+            return vec![NodeChange::Recovery];
+        }
         // Replace no node while copies are moving. This cannot block forever: a move whose target is lost is reverted,
         // and any other move can finish without this node.
         let is_settled = self.manifest.pgs.iter().all(Membership::settled);
         let may_replace = is_settled && self.fleet.has_write_quorum(self.manifest);
-        let change = |route: Route<'_>| {
-            let info = self.manifest.node(route.identity.node)?;
+        let mut changes = Vec::new();
+        for route in self.fleet.routes(self.manifest) {
+            let Some(info) = self.manifest.node(route.identity.node) else {
+                continue;
+            };
             if route.address != info.path {
                 let path = route.address.into();
-                return Some(NodeChange::Moved(NodeInfo {
+                changes.push(NodeChange::Moved(NodeInfo {
                     path,
                     ..info.clone()
                 }));
+                continue;
             }
-            let (spare, why) = match (self.absence)(info.id) {
+            let Some((spare, why)) = (match self.absent.contains(info.id) {
                 _ if !may_replace => None,
-                Some(_) => self.successor(&route),
-                None => self.corrupt_server(&route, &writer),
-            }?;
-            let (node, why) = (
-                spare.successor(info, wall_us),
-                format!("the node at {} {why}", info.path),
-            );
-            Some(NodeChange::Replaced(spare.into(), node, why))
-        };
-        self.fleet
-            .routes(self.manifest)
-            .filter_map(change)
-            .collect()
+                true => self.successor(&route),
+                false => self.corrupt_server(&route, &writer),
+            }) else {
+                continue;
+            };
+            let successor = Successor {
+                node: spare.successor(info, wall_us),
+                spare,
+                why: format!("the node at {} {why}", info.path),
+            };
+            // Servers are replaced one at a time, because two may need the same spare.
+            match changes.last_mut() {
+                Some(NodeChange::Replaced(all)) if self.fleet.is_in_process => all.push(successor),
+                _ => changes.push(NodeChange::Replaced(vec![successor])),
+            }
+        }
+        changes
     }
 
-    /// Whether a spare is due to replace an unavailable node. Without a write quorum only a recovery can do that.
-    pub fn is_any_due(&self) -> bool {
-        (self.fleet.routes(self.manifest)).any(|route| self.successor(&route).is_some())
+    /// Without a write quorum, only a recovery can replace a node. An embedded cluster leaves that to its next open.
+    fn needs_recovery<W: Deref<Target = Writer>>(&self, writer: impl Fn() -> W) -> bool {
+        let (fleet, manifest) = (self.fleet, self.manifest);
+        !fleet.is_in_process
+            && (fleet.routes(manifest)).any(|route| self.successor(&route).is_some())
+            && writer().is_blocked_without(self.absent)
+            && VolumeRecovery::could_rebuild(manifest, fleet)
     }
 
     /// The server that should replace an unavailable node now, and why.
     fn successor(&self, route: &Route<'_>) -> Option<(Spare, &'static str)> {
         inject_bug!(LossUnnoticed => return None);
-        let info = self.manifest.node(route.identity.node)?;
-        let absent = (self.absence)(info.id)?;
+        let info = self.manifest.node(route.identity.node);
+        let info = info.filter(|it| self.absent.contains(it.id))?;
         let mut spares = self.fleet.spares_of(self.manifest);
         // A node may come back after a failed attempt to replace it. It no longer counts, so its server is a spare.
         if self.roster.is_retired(info.id) {
@@ -90,7 +116,8 @@ impl Replacer<'_> {
         }
         spares.retain(|spare| spare.report.zone == info.az);
         if let Some(own) = spares.iter().find(|it| it.address == info.path) {
-            return (absent >= self.rebuild_after).then(|| (own.clone(), "had lost its data"));
+            return (self.past_rebuild_after.contains(info.id))
+                .then(|| (own.clone(), "had lost its data"));
         }
         // A spare at another node's address is reserved for rebuilding that node.
         let is_free = |spare: &Spare| {
@@ -100,7 +127,7 @@ impl Replacer<'_> {
                 .all(|it| it.path != spare.address)
         };
         let spare = spares.into_iter().find(is_free)?;
-        (absent >= self.replace_after).then_some((spare, "did not answer"))
+        (self.past_replace_after.contains(info.id)).then_some((spare, "did not answer"))
     }
 
     /// A node with corruption that it cannot repair is rebuilt on its own server. That needs a write quorum of other

@@ -1,9 +1,10 @@
-//! Measures the cost of rebuilding a lost node. Runs the production [`rebuild`] and the nodes' gossip, and counts the
+//! Measures the cost of rebuilding a lost node. Runs the production [`change_nodes`] and the nodes' gossip, and counts the
 //! messages from and to the new node.
 
 use std::collections::BTreeMap;
 
-use aurora_coordinator::{Rebuilder, rebuild};
+use aurora_coordinator::servers::{NodeChange, Spare, Successor};
+use aurora_coordinator::{Rebuilder, change_nodes};
 use aurora_node::{ToInstance, ToNode};
 use aurora_page::{Lsn, ObjectId, PageId};
 use aurora_proto::{MetaStore, NodeId, NodeInfo, NodeSet};
@@ -49,12 +50,14 @@ impl Volume<'_> {
         self.down = NodeSet::EMPTY;
         self.install_everywhere()?;
         self.fill(&own)?;
-        let successor = NodeInfo {
-            incarnation: lost.incarnation + 1,
-            ..lost.clone()
+        let spare = Spare {
+            address: lost.path.clone(),
+            report: Default::default(),
         };
+        let (node, why) = (spare.successor(lost, 0), String::new());
+        let change = NodeChange::Replaced(vec![Successor { node, spare, why }]);
         let versions = self.meta.count();
-        rebuild(self, &[successor])?;
+        change_nodes(self, &[change])?;
         let install = self.writing()?.roster.install(lost.id, own.clone());
         self.deliver(vec![(lost.id, install)])?;
         self.traffic = Traffic::default();
@@ -155,7 +158,7 @@ impl Rebuilder for Volume<'_> {
         self.writing().is_ok_and(|it| it.writer().forget(nodes))
     }
 
-    fn create(&mut self, info: &NodeInfo) -> Result<(), String> {
+    fn create(&mut self, Successor { node: info, .. }: &Successor) -> Result<(), String> {
         let machine = &mut self.machines[usize::from(info.id.0)];
         machine.create_node(info.id, info.incarnation, Some(&self.meta.latest()))
     }

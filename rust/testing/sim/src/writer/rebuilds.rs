@@ -1,12 +1,10 @@
-//! Runs the [`Replacer`] and [`rebuild`] of a writer. Gossip then fills the new nodes like any empty copy.
+//! Gives a writer's [`Replacer`] and [`change_nodes`] their nodes. Gossip then fills the new nodes like any empty copy.
 
 use std::slice::from_ref;
 use std::time::Duration;
 
-use aurora_coordinator::servers::{
-    Assignment, NodeChange, Outbox, Replacer, Spare, TICK, VolumeRecovery,
-};
-use aurora_coordinator::{Rebuilder, rebuild};
+use aurora_coordinator::servers::{Assignment, NodeChange, Outbox, Replacer, Successor, TICK};
+use aurora_coordinator::{Rebuilder, change_nodes};
 use aurora_proto::{MetaStore, NodeInfo, NodeSet};
 
 use crate::env::net::{Endpoint, InstanceId};
@@ -29,56 +27,34 @@ impl Simulation {
         else {
             return;
         };
-        let (roster, fleet, manifest) = (&writing.roster, &watch.fleet, &writing.roster.manifest);
         let replacer = Replacer {
-            fleet,
-            manifest,
-            roster,
-            absence: &|node| watch.absences.of(node),
-            rebuild_after: TICK * REBUILD_TICKS as u32,
-            replace_after: Duration::MAX,
+            fleet: &watch.fleet,
+            manifest: &writing.roster.manifest,
+            roster: &writing.roster,
+            absent: watch.absences.nodes(),
+            past_rebuild_after: watch.absences.at_least(TICK * REBUILD_TICKS as u32),
+            past_replace_after: NodeSet::EMPTY,
         };
-        let unavailable = roster.unavailable(fleet.serving(manifest));
-        let lacks_quorum = !fleet.is_in_process && writing.writer().is_blocked_without(unavailable);
-        if lacks_quorum && replacer.is_any_due() && VolumeRecovery::could_rebuild(manifest, fleet) {
-            self.instance(id).phase = Phase::Dead;
-            let next = self.start_instance();
-            return self.note(format_args!("{id} has lost its quorum, so {next} recovers"));
+        let changes = replacer.changes(|| writing.writer(), wall_us);
+        if let Some(moved) = changes.iter().find(|it| matches!(it, NodeChange::Moved(_))) {
+            return self.fail(format!("{id} finds a node at another address: {moved:?}"));
         }
-        let (mut spares, mut successors) = (Vec::new(), Vec::new());
-        for change in replacer.changes(|| writing.writer(), wall_us) {
-            let NodeChange::Replaced(spare, node, why) = change else {
-                return self.fail(format!("{id} finds a node at another address: {change:?}"));
-            };
-            self.note(format_args!("{id} wants to rebuild {}: {why}", node.id));
-            spares.push(*spare);
-            successors.push(node);
-        }
-        // Servers are replaced one at a time, because two may need the same spare.
-        let at_once = if self.config.servers { 1 } else { usize::MAX };
-        for successors in successors.chunks(at_once) {
-            let mut driver = Rebuilding {
-                unchecked: successors.iter().map(|it| it.id).collect(),
-                sim: self,
-                writer: id,
-                spares: &spares,
-                has_joined: false,
-            };
-            if rebuild(&mut driver, successors).is_err() || driver.has_joined {
-                break;
-            }
-        }
+        let mut nodes = Rebuilding {
+            sim: self,
+            writer: id,
+            unchecked: NodeSet::EMPTY,
+        };
+        // The next round tries again.
+        let _ = change_nodes(&mut nodes, &changes);
     }
 }
 
-/// Its requests bypass the network, because [`rebuild`] waits for their outcome.
+/// Its requests bypass the network, because [`change_nodes`] waits for their outcome.
 struct Rebuilding<'s> {
     sim: &'s mut Simulation,
     writer: InstanceId,
-    spares: &'s [Spare],
     /// The nodes to rebuild. The first call to `create` checks that rebuilding them is safe, and empties this set.
     unchecked: NodeSet,
-    has_joined: bool,
 }
 
 impl Rebuilder for Rebuilding<'_> {
@@ -86,6 +62,8 @@ impl Rebuilder for Rebuilding<'_> {
     type Error = ();
 
     fn forget(&mut self, nodes: NodeSet) -> bool {
+        (self.sim).note(format_args!("{} wants to rebuild {nodes}", self.writer));
+        self.unchecked = nodes;
         let Some(writing) = self.sim.writing_of(self.writer) else {
             return false;
         };
@@ -97,7 +75,8 @@ impl Rebuilder for Rebuilding<'_> {
         is_safe
     }
 
-    fn create(&mut self, info: &NodeInfo) -> Result<NodeInfo, ()> {
+    fn create(&mut self, successor: &Successor) -> Result<NodeInfo, ()> {
+        let (info, spare) = (&successor.node, &successor.spare);
         let (sim, mut out) = (&mut *self.sim, Outbox::default());
         if sim.unreachable_nodes().contains(info.id) || sim.net.is_isolated(self.writer) {
             return Err(());
@@ -107,8 +86,7 @@ impl Rebuilder for Rebuilding<'_> {
         }
         sim.data_loss_nodes.insert(info.id);
         let manifest = sim.meta.latest().with_rebuilt_nodes(from_ref(info));
-        let spare = self.spares.iter().find(|it| it.address == info.path);
-        let mut assignment = Assignment::new(&manifest, from_ref(spare.ok_or(())?), Duration::ZERO);
+        let mut assignment = Assignment::new(&manifest, from_ref(spare), Duration::ZERO);
         let fleet = &sim.instance(self.writer).watch.fleet;
         assignment.tick(Duration::ZERO, fleet, &mut out);
         let machine = sim.home[&info.id];
@@ -138,9 +116,15 @@ impl Rebuilder for Rebuilding<'_> {
 
     fn join(&mut self, info: NodeInfo) {
         let (sim, writer) = (&mut *self.sim, self.writer);
-        self.has_joined = true;
         sim.note(format_args!("{writer} rebuilds {}", info.id));
         sim.repeat_old_acks(info.id, None);
         sim.watch_rebuilt(writer, &info);
+    }
+
+    fn recover(&mut self) {
+        let (sim, id) = (&mut *self.sim, self.writer);
+        sim.instance(id).phase = Phase::Dead;
+        let next = sim.start_instance();
+        sim.note(format_args!("{id} has lost its quorum, so {next} recovers"));
     }
 }
