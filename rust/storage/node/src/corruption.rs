@@ -400,8 +400,8 @@ mod tests {
     use aurora_store::MemDisk;
 
     use super::*;
-    use crate::testing::{commit_to, host, manifest};
-    use crate::{Caller, Host, Out};
+    use crate::testing::{commit_to, handle, host, manifest};
+    use crate::{Host, Out};
 
     const OWN: NodeId = NodeId(0);
     const PEER: NodeId = NodeId(1);
@@ -415,7 +415,7 @@ mod tests {
         let disk = MemDisk::new();
         let mut own = host(OWN, &disk);
         (1..=2).for_each(|lsn| commit(&mut own, OWN, lsn));
-        own.flush().unwrap();
+        RefCell::new(&mut own).flush().unwrap();
         let store = own.nodes[&OWN].store.clone().unwrap();
         let layer = aurora_store::layer_path(Path::new("/node/store"), store.layers()[0].layer);
         disk.flip(&layer, 20, 1).unwrap();
@@ -434,10 +434,9 @@ mod tests {
             for _ in 0..rounds {
                 let round = repairs.round(&RefCell::new(&mut own), &store, &manifest());
                 if let Some((PEER, want)) = round.send
-                    && let Some(patch) =
-                        Out::take_for_peer(&mut peer.handle(PEER, Caller::default(), want))
+                    && let Some(patch) = Out::take_for_peer(&mut handle(peer, PEER, want))
                 {
-                    own.handle(OWN, Caller::default(), patch);
+                    handle(&mut own, OWN, patch);
                 }
                 is_stuck = round.is_stuck;
             }

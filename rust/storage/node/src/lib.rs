@@ -5,7 +5,7 @@
 //!     NodeServer    a host that threads share: the order of its locks, syncs and checkpoints
 //!       Host        one WAL and its nodes
 //!
-//!   ToNode ──> Host::handle ──> Out::Reply, Out::Peer
+//!   ToNode ──> Host::dispatch ──> Out::Reply, Out::Peer
 //!                   │ accepted records, fences and installs wait
 //!                   └──> Host::begin_sync ──> Group::append (WAL, fsync) ──> Host::finish_sync ──> acknowledgements [8]
 //! ```

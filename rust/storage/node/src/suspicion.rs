@@ -106,8 +106,8 @@ mod tests {
     use aurora_store::MemDisk;
 
     use super::*;
-    use crate::message::{Caller, ToNode};
-    use crate::testing::{commit_to, host, manifest, sync};
+    use crate::message::ToNode;
+    use crate::testing::{commit_to, handle, host, manifest, sync};
 
     /// The writer dies after it has stored a backtrack, and a node is absent from the next recovery. Every other node
     /// reported that acknowledged commits were lost.
@@ -137,7 +137,7 @@ mod tests {
             incarnation: 2,
             recalled: Lsn::NONE,
         };
-        host.handle(id, Caller::default(), fence);
+        handle(&mut host, id, fence);
         sync(&mut host);
         assert_eq!(host.nodes[&id].timeline(), &recovering.history);
         assert_eq!(loss_after(&host, recovering), None);

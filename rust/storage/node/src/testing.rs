@@ -1,5 +1,6 @@
 //! Hosts for unit tests.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -10,7 +11,8 @@ use aurora_store::MemDisk;
 
 use crate::directory::Directory;
 use crate::host::Host;
-use crate::message::{Caller, ToNode};
+use crate::message::{Caller, Out, ToNode};
+use crate::node_server::NodeServer;
 use crate::wire::Identity;
 
 /// A new volume of six nodes, each in its second incarnation.
@@ -46,6 +48,12 @@ pub(crate) fn host(id: NodeId, disk: &MemDisk) -> Host {
         .unwrap()
 }
 
+/// Gives a node a message.
+pub(crate) fn handle(host: &mut Host, id: NodeId, message: ToNode) -> Vec<Out> {
+    let handled = RefCell::new(host).handle((id, Caller::default()), message, || Ok(()));
+    handled.unwrap()
+}
+
 /// The message that installs the manifest's epoch for the first group.
 pub(crate) fn installation() -> ToNode {
     let manifest = manifest();
@@ -60,7 +68,7 @@ pub(crate) fn installation() -> ToNode {
 
 /// Gives a node that message.
 pub(crate) fn install(host: &mut Host, id: NodeId) {
-    host.handle(id, Caller::default(), installation());
+    handle(host, id, installation());
 }
 
 /// The message with one record of the first group, which follows the LSN before it.
@@ -87,14 +95,11 @@ pub(crate) fn batch(lsn: u64, page: PageId) -> ToNode {
 /// Gives a node the next record of the first group, durably.
 pub(crate) fn commit_to(host: &mut Host, id: NodeId, lsn: u64, page: PageId) {
     install(host, id);
-    host.handle(id, Caller::default(), batch(lsn, page));
+    handle(host, id, batch(lsn, page));
     sync(host);
 }
 
 /// Writes the accepted entries to the WAL.
 pub(crate) fn sync(host: &mut Host) {
-    if let Some(group) = host.begin_sync().filter(|it| !it.entries.is_empty()) {
-        let appended = group.append().unwrap();
-        host.finish_sync(group, appended);
-    }
+    RefCell::new(host).sync().unwrap();
 }

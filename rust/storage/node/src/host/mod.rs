@@ -153,17 +153,7 @@ impl Host {
         !self.pending.entries.is_empty() || self.nodes.values().any(Node::holds_answers)
     }
 
-    /// Handles a message for one of the nodes.
-    pub fn handle(&mut self, id: NodeId, from: Caller, message: ToNode) -> Vec<Out> {
-        let (mut outs, mut next) = (Vec::new(), Some(message));
-        while let Some(task) = next.and_then(|it| self.dispatch(id, from, it, &mut outs)) {
-            outs.extend(task());
-            next = Out::take_again(&mut outs);
-        }
-        outs
-    }
-
-    /// The same, but reads and writes of the page store are left to the caller.
+    /// Handles a message for one of the nodes. Reads and writes of the page store are left to the caller.
     pub fn dispatch(
         &mut self,
         id: NodeId,
@@ -288,7 +278,7 @@ mod tests {
     use aurora_store::MemDisk;
 
     use super::*;
-    use crate::testing::{host, manifest};
+    use crate::testing::{handle, host, manifest};
 
     /// After a backtrack to an abandoned timeline, an install tells a node what it has of that timeline. An empty
     /// successor of that node believed it, and served pages that it did not have.
@@ -307,7 +297,7 @@ mod tests {
                 recalled: Lsn(50),
                 pgs: vec![pg],
             };
-            host.handle(id, Caller::default(), install);
+            handle(&mut host, id, install);
             host.nodes[&id].scl(pg)
         };
         assert_eq!([1, 2].map(scl_after_install_for), [Lsn::NONE, Lsn(50)]);

@@ -64,11 +64,6 @@ impl Host {
         })
     }
 
-    /// Takes a checkpoint of all nodes and writes it.
-    pub fn flush(&mut self) -> Result<(), HostError> {
-        self.checkpoint(|_| true).map_or(Ok(()), Checkpoint::write)
-    }
-
     /// What a full node must keep. `None` if it may not compact now.
     pub fn roots(&self, id: NodeId, manifest: &Manifest) -> Option<Roots> {
         let node = self.nodes.get(&id).filter(|it| it.follows(manifest))?;

@@ -188,8 +188,7 @@ mod tests {
     use aurora_store::MemDisk;
 
     use super::*;
-    use crate::Caller;
-    use crate::testing::{commit_to, host, install, sync};
+    use crate::testing::{commit_to, handle, host, install, sync};
 
     const PG: PgId = PgId(0);
 
@@ -212,7 +211,7 @@ mod tests {
             let summary = hosts[usize::from(*peer)].summary(NodeId(*peer), PG);
             let mut queue = vec![(NodeId(0), ToNode::Summary(summary.unwrap()))];
             while let Some((id, message)) = queue.pop() {
-                for out in hosts[usize::from(id.0)].handle(id, Caller::default(), message) {
+                for out in handle(&mut hosts[usize::from(id.0)], id, message) {
                     match out {
                         Out::Peer { to, message, .. } => queue.push((to, message)),
                         Out::Violation(warning) => warnings.push(warning),
@@ -255,7 +254,7 @@ mod tests {
             if let ToNode::Hydrate { pages, .. } = &mut message {
                 Arc::make_mut(&mut pages.exports)[0].blobs.push(blob);
             }
-            let mut outs = hosts[usize::from(id)].handle(NodeId(id), Caller::default(), message);
+            let mut outs = handle(&mut hosts[usize::from(id)], NodeId(id), message);
             message = Out::take_for_peer(&mut outs).unwrap();
         }
         let again = hosts[0].alive(own).unwrap().on_fetched(PG, blob);

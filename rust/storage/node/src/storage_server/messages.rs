@@ -1,6 +1,7 @@
 //! Gives messages to the node of a storage server: keeps them apart from its upkeep, admits blobs, and stops the node
 //! when its disk fails.
 
+use std::cell::RefCell;
 use std::ops::DerefMut;
 use std::sync::atomic::Ordering;
 
@@ -124,7 +125,7 @@ impl Serving<'_> {
             let is_due = self.lock_host().unflushed_bytes() >= self.0.directory.sizes.flush_bytes;
             if is_due {
                 let (_wal, mut host) = (self.lock_wal()?, self.lock_host());
-                host.flush()?;
+                RefCell::new(&mut *host).flush()?;
             }
             Ok(outs)
         });
