@@ -39,7 +39,7 @@
 //! | `placement` | which nodes hold a protection group, and what moves when nodes join or leave |
 //! | `displaced` | where a copy goes while its zone has too few nodes, and when it returns |
 //! | `degraded_quorum` | whether writes need four of six copies, or three of four |
-//! | `repair` | the order, budget and back-off of repairs |
+//! | `repair` | the order and back-off of repairs |
 //! | `moves` | which copies start to move next, and how moves end |
 //! | `backfill` | which nodes need a copy of the abandoned timelines, and which moves wait for that |
 //! | `directory_id` | whether a directory is a copy of another |

@@ -1,8 +1,6 @@
-//! The order, bandwidth and back-off of repairs.
+//! The order and back-off of repairs.
 
 use std::time::Duration;
-
-use aurora_page::inject_bug;
 
 /// Sorts repairs by urgency: groups with the fewest healthy copies come first. The sort is stable.
 pub fn sort_by_urgency<T>(repairs: &mut [T], healthy_copies: impl Fn(&T) -> usize) {
@@ -11,30 +9,6 @@ pub fn sort_by_urgency<T>(repairs: &mut [T], healthy_copies: impl Fn(&T) -> usiz
 
 /// The maximum number of copies that receive a repair chunk concurrently.
 pub const CONCURRENT_REPAIRS_MAX: usize = 4;
-
-/// A rate limiter for repair traffic. Chunks are indivisible, so a round may exceed its grant, and later rounds repay
-/// the debt. Unused bytes do not carry over.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Budget {
-    granted: u64,
-    debt: u64,
-}
-
-impl Budget {
-    /// Starts a round and returns how many bytes it may transfer. `earned` is the allowance for the time since the last
-    /// round.
-    pub fn grant(&mut self, earned: u64) -> u64 {
-        self.granted = earned.saturating_sub(self.debt);
-        self.debt = self.debt.saturating_sub(earned);
-        self.granted
-    }
-
-    /// Records the bytes that the round transferred.
-    pub fn spend(&mut self, moved: u64) {
-        inject_bug!(DebtForgotten => return);
-        self.debt += moved.saturating_sub(std::mem::take(&mut self.granted));
-    }
-}
 
 /// The wait after a repair's first failure. It doubles with each failure, up to `BACK_OFF_MAX`.
 const BACK_OFF: Duration = Duration::from_millis(200);
@@ -65,18 +39,6 @@ impl BackOff {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    /// If the round that repays the last of a debt also got its full grant, repairs could use twice their budget.
-    #[test]
-    fn bytes_that_pay_a_debt_are_not_granted_again() {
-        let (mut budget, mut moved) = (Budget::default(), 0);
-        for _ in 0..190 {
-            let chunks = budget.grant(100).div_ceil(190);
-            budget.spend(chunks * 190);
-            moved += chunks * 190;
-        }
-        assert_eq!((moved, budget.debt), (190 * 100, 0));
-    }
 
     #[test]
     fn a_failed_repair_waits_twice_as_long_each_time() {

@@ -1,9 +1,8 @@
-//! When a node flushes, and how it spends its background I/O on compaction, garbage collection and the scrub.
+//! When a node flushes, and how it spends its background I/O on refills, compaction, garbage collection and the scrub.
 
 use std::time::Duration;
 
 use aurora_page::{Lsn, inject_bug};
-use aurora_redo::PgId;
 use aurora_store::{Load, NodeStore, Roots, Round, SharedWork, StoreError, WalSet};
 
 /// A node flushes when its records take this much memory. A small record takes several times its size in the WAL.
@@ -52,6 +51,31 @@ pub fn unhurried_scrub_budget(usual: u64, stored_bytes: u64, period: Duration) -
     let part = period.div_duration_f64(UNHURRIED_SCRUB_PASS);
     let needed = (stored_bytes as f64 * part) as u64;
     (needed.saturating_mul(SCRUB_SHARE)).clamp(usual.div_ceil(SCRUB_SLOWDOWN_MAX), usual)
+}
+
+/// Limits the rate at which copies get pages. The size of a part is known only when it arrives, so a round may exceed
+/// its grant, and later rounds repay the debt. Unused bytes do not carry over.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Budget {
+    balance: i64,
+}
+
+impl Budget {
+    /// Starts a round. `earned` is the allowance for the time since the last one.
+    pub fn grant(&mut self, earned: u64) {
+        self.balance = self.balance.min(0).saturating_add_unsigned(earned);
+    }
+
+    /// Records bytes that were transferred.
+    pub fn spend(&mut self, moved: u64) {
+        inject_bug!(DebtForgotten => let moved = moved.min(self.left()));
+        self.balance = self.balance.saturating_sub_unsigned(moved);
+    }
+
+    /// The bytes that this round may still transfer.
+    pub fn left(&self) -> u64 {
+        self.balance.max(0).unsigned_abs()
+    }
 }
 
 /// Derives the [`Load`] from the rates of records and of page reads.
@@ -122,13 +146,12 @@ impl<'a> Compaction<'a> {
         }
     }
 
-    /// Runs the slice, and returns the bytes used. The free extents of `mapped` groups count as garbage.
+    /// Runs the slice, and returns the bytes used.
     ///
     /// An error that a peer can repair goes to `on_unreadable`, and does not fail the slice.
     pub fn run(
         &self,
         store: &NodeStore,
-        mapped: impl IntoIterator<Item = PgId>,
         on_unreadable: impl Fn(StoreError),
     ) -> Result<u64, StoreError> {
         let (roots, for_images) = (self.roots, self.roots);
@@ -137,8 +160,6 @@ impl<'a> Compaction<'a> {
             ..roots.clone()
         };
         inject_bug!(ImageAboveVdl => let for_images = &all);
-        let vacated =
-            (mapped.into_iter()).try_for_each(|pg| store.reclaim_if_unused(pg, roots).map(drop));
         let (load, shared) = (self.load, self.shared);
         let round = |roots| Round {
             roots,
@@ -149,7 +170,7 @@ impl<'a> Compaction<'a> {
         let left = (self.total_bytes).saturating_sub(*compacted.as_ref().unwrap_or(&0));
         let collected = store.collect_in(round(roots), self.step_bytes.min(left));
         let mut used = 0;
-        for step in [vacated.map(|()| 0), compacted, collected] {
+        for step in [compacted, collected] {
             match step {
                 Err(error) if error.other_copy_may_have_it() => on_unreadable(error),
                 step => used += step?,
@@ -159,29 +180,43 @@ impl<'a> Compaction<'a> {
     }
 }
 
-/// Runs a slice of about `share` bytes on each node of one disk. They compute equal images and merges only once.
-/// Returns the bytes that this has really cost, and whether work may be left. An error stops only its own node.
+/// Spends about `budget` bytes on the nodes of one process, which compute equal images and merges only once. Returns the
+/// bytes that this has really cost, and whether work may be left. An error stops only its own node.
+///
+/// The nodes that are `present` take turns of at most `turn_bytes`, whose results stay in memory until all have had
+/// theirs. Each gets one turn, and more if the work `may_go_on`.
 pub fn compact_together<'s>(
-    stores: impl IntoIterator<Item = &'s NodeStore>,
+    mut present: impl FnMut() -> Vec<&'s NodeStore>,
     (roots, load): (&Roots, Load),
-    share: u64,
+    (budget, turn_bytes): (u64, u64),
+    may_go_on: impl Fn() -> bool,
     on_error: impl Fn(StoreError),
 ) -> (u64, bool) {
-    let shared = SharedWork::default();
-    let compaction = Compaction {
-        load,
-        shared: Some(&shared),
-        total_bytes: share,
-        ..Compaction::new(roots, share)
-    };
-    let (mut charged, mut has_more) = (0, false);
-    for store in stores {
-        match compaction.run(store, [], &on_error) {
-            Ok(bytes) => (charged, has_more) = (charged + bytes, has_more || bytes >= share),
-            Err(error) => on_error(error),
+    let mut spent = 0;
+    loop {
+        let (stores, shared) = (present(), SharedWork::default());
+        let share = ((budget - spent) / stores.len().max(1) as u64).min(turn_bytes);
+        let compaction = Compaction {
+            load,
+            shared: Some(&shared),
+            total_bytes: share,
+            ..Compaction::new(roots, share)
+        };
+        let (mut charged, mut has_more) = (0, false);
+        for store in stores {
+            match compaction.run(store, &on_error) {
+                Ok(bytes) => (charged, has_more) = (charged + bytes, has_more || bytes >= share),
+                Err(error) => on_error(error),
+            }
+        }
+        // The reads that sharing has saved pay for more turns.
+        let used = charged.saturating_sub(shared.saved_bytes());
+        spent += used;
+        let is_spent = used == 0 || budget.saturating_sub(spent) <= (budget / 4).min(turn_bytes);
+        if !has_more || is_spent || !may_go_on() {
+            return (spent, has_more);
         }
     }
-    (charged.saturating_sub(shared.saved_bytes()), has_more)
 }
 
 #[cfg(test)]
@@ -209,6 +244,19 @@ mod tests {
         };
         let rates = [1_000_000, 3_600_001_000, 1 << 40].map(read_in_a_second);
         assert_eq!(rates, [400_000, 1_000_000, 4_000_000]);
+    }
+
+    /// If the round that repays the last of a debt also got its full grant, repairs could use twice their budget.
+    #[test]
+    fn bytes_that_pay_a_debt_are_not_granted_again() {
+        let (mut budget, mut moved) = (Budget::default(), 0);
+        for _ in 0..190 {
+            budget.grant(100);
+            let chunks = budget.left().div_ceil(190);
+            budget.spend(chunks * 190);
+            moved += chunks * 190;
+        }
+        assert_eq!((moved, budget.balance), (190 * 100, 0));
     }
 
     #[test]

@@ -9,21 +9,22 @@ use aurora_proto::NodeId;
 use aurora_redo::{BlobId, PgId};
 
 use crate::message::ToNode;
+use crate::policy::Budget;
 
 /// The assumed size of an answer until it arrives.
-const ANSWER_BYTES: i64 = 4 << 20;
+const ANSWER_BYTES: u64 = 4 << 20;
 /// How long a server waits to hear the limit. Refills must go on without a writer, because a recovery may need them.
 const LIMIT_WAIT: Duration = Duration::from_secs(2);
 
-/// A token bucket that may go into debt, because an answer's size is known only when it arrives.
+/// The requests that wait for a server's [`Budget`].
 #[derive(Debug, Default)]
 pub struct RefillLimit {
     /// The limit, once a writer has sent it.
     pub bytes_per_s: Option<u64>,
     age: Duration,
-    balance: i64,
+    budget: Budget,
     /// The requests of this tick that are not answered yet.
-    unanswered: i64,
+    unanswered: u64,
     /// The blobs that each group's newest part refers to.
     blobs: BTreeMap<PgId, BTreeSet<BlobId>>,
     delayed: VecDeque<(PgId, NodeId, ToNode)>,
@@ -64,8 +65,8 @@ impl RefillLimit {
             ToNode::PutBlob { blob, .. } if self.is_refilled(blob.pg, blob.id) => blob.bytes(),
             _ => return,
         };
-        self.balance = self.balance.saturating_sub_unsigned(bytes);
-        self.unanswered = (self.unanswered - 1).max(0);
+        self.budget.spend(bytes);
+        self.unanswered = self.unanswered.saturating_sub(1);
     }
 
     /// Credits the time since the last tick, and returns the requests that may go out now. Unused credit expires.
@@ -73,7 +74,8 @@ impl RefillLimit {
         self.age += elapsed;
         if let Some(rate) = (self.bytes_per_s).or((self.age >= LIMIT_WAIT).then_some(u64::MAX)) {
             let earned = (rate as f64 * elapsed.as_secs_f64().min(1.0)).ceil();
-            (self.balance, self.unanswered) = (self.balance.min(0) + earned as i64, 0);
+            self.budget.grant(earned as u64);
+            self.unanswered = 0;
         }
         let due = (0..self.delayed.len())
             .take_while(|_| self.reserve())
@@ -83,8 +85,8 @@ impl RefillLimit {
     }
 
     fn reserve(&mut self) -> bool {
-        let has_credit = self.balance > self.unanswered * ANSWER_BYTES;
-        self.unanswered += i64::from(has_credit);
+        let has_credit = self.budget.left() > self.unanswered * ANSWER_BYTES;
+        self.unanswered += u64::from(has_credit);
         has_credit
     }
 

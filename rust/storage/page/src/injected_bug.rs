@@ -320,7 +320,7 @@ pub enum Bug {
     ReplacedAtOnce,
     /// Control: moves are planned as if no node were being drained.
     DrainIgnored,
-    /// Control: repair bytes in excess of the budget are not charged to later rounds.
+    /// Repair bytes in excess of the budget are not charged to later rounds.
     DebtForgotten,
     /// Control: copies never move to another zone, even if that is enabled and necessary.
     ZoneNeverLeft,

@@ -10,7 +10,7 @@ use crate::maintenance::{Maintenance, RoundState};
 
 /// One second's budget is spent in this many slices, because nothing is flushed during a slice.
 const SLICES: u64 = 5;
-/// The most that a node does before the next one's turn. The results stay in memory until all nodes have had theirs.
+/// The most that a node does before the next one's turn.
 const TURN_BYTES_MAX: u64 = 4 << 20;
 
 impl Maintenance {
@@ -34,22 +34,16 @@ impl Maintenance {
 
     /// Compacts each full node and collects its garbage, for about `budget` bytes. Returns whether work may be left.
     pub(crate) fn rewrite(&self, budget: u64, load: Load) -> bool {
-        let roots = self.storage.roots();
-        let mut full = self.storage.full();
-        let mut left = budget;
-        loop {
-            full.retain(|node| !node.reach.is_hung());
-            let share = (left / full.len().max(1) as u64).min(TURN_BYTES_MAX);
-            let stores = full.iter().map(|node| &*node.store);
-            let note = |error| self.storage.background.note(error);
-            let (used, has_more) = compact_together(stores, (&roots, load), share, note);
-            self.compacted_bytes.fetch_add(used, Ordering::Relaxed);
-            // The reads that sharing has saved pay for another round.
-            left = left.saturating_sub(used);
-            let is_spent = used == 0 || left <= (budget / 4).min(TURN_BYTES_MAX);
-            if !has_more || is_spent || self.storage.is_closed() {
-                return has_more;
-            }
-        }
+        let (roots, full) = (self.storage.roots(), self.storage.full());
+        let responsive = full.iter().filter(|node| !node.reach.is_hung());
+        let (used, has_more) = compact_together(
+            || responsive.clone().map(|node| &*node.store).collect(),
+            (&roots, load),
+            (budget, TURN_BYTES_MAX),
+            || !self.storage.is_closed(),
+            |error| self.storage.background.note(error),
+        );
+        self.compacted_bytes.fetch_add(used, Ordering::Relaxed);
+        has_more
     }
 }

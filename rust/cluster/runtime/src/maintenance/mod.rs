@@ -19,8 +19,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
-use aurora_control::repair::Budget;
 use aurora_instance::instance::set::Instances;
+use aurora_node::policy::Budget;
 use aurora_os::error::Error;
 use aurora_os::io::throttle::Pace;
 use aurora_os::util::clock::{retention_clock_us, wall_us};
@@ -237,7 +237,8 @@ impl Maintenance {
         let (has_more, gossiped) = repair.gossip();
         self.storage.note_failure(gossiped);
         self.faults.resend();
-        let granted = state.repairs.grant(state.earned(limit));
+        state.repairs.grant(state.earned(limit));
+        let granted = state.repairs.left();
         let pace = match state.is_backlogged {
             true => Pace::Unthrottled,
             false => Pace::of_repairs(limit, state.last_round),

@@ -278,7 +278,7 @@ fn scrub_and_compact(
             load,
             ..Compaction::new(&roots, budget)
         };
-        let compacted = compaction.run(store, [], drop);
+        let compacted = compaction.run(store, drop);
         unless_full(storage, compacted.map(|bytes| used = bytes))?;
     }
     if used > 0 {

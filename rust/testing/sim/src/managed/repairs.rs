@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use aurora_control::repair::Budget;
+use aurora_node::policy::Budget;
 use aurora_node::{Caller, Out, ToNode};
 use aurora_page::{Lsn, PageId};
 use aurora_proto::{Ask, NodeId};
@@ -94,20 +94,19 @@ impl Simulation {
         let mut repairs = std::mem::take(&mut self.managed.repairs);
         (repairs.waiting).retain(|it| self.still_lacks(it.asker, &it.ask));
         (repairs.unfinished).retain(|(_, id), (ask, _)| self.still_lacks(*id, ask));
-        let allowed = repairs.budget.grant(self.config.repair_bytes);
+        repairs.budget.grant(self.config.repair_bytes);
         let asks = Vec::from_iter(repairs.waiting.iter().map(|it| it.ask));
         self.managed.repairs = repairs;
         if writer.is_none() {
             return;
         }
         self.lose_only_source(&asks);
-        let mut moved = 0;
-        while moved < allowed
+        while self.managed.repairs.budget.left() > 0
             && let Some(request) = self.managed.repairs.waiting.pop_front()
         {
-            moved += self.give_pages(request);
+            let moved = self.give_pages(request);
+            self.managed.repairs.budget.spend(moved);
         }
-        self.managed.repairs.budget.spend(moved);
         if !self.managed.repairs.waiting.is_empty() {
             self.count(Occurrence::RepairsThrottled);
             self.disturb_repairs();

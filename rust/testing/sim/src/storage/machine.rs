@@ -387,7 +387,12 @@ impl Machine {
             let groups = node.copies.keys().filter(|pg| has_maps && pg.0 > 0);
             let groups: Vec<PgId> = groups.copied().collect();
             if let Some(roots) = self.host.roots(id, manifest) {
-                let compacted = Compaction::new(&roots, 64 << 10).run(&store, groups, drop);
+                let vacate = |pg| store.reclaim_if_unused(pg, &roots).map(drop);
+                let vacated = groups.into_iter().try_for_each(vacate);
+                let compacted = Compaction::new(&roots, 64 << 10).run(&store, drop);
+                if let Some(error) = vacated.err().filter(|it| !it.other_copy_may_have_it()) {
+                    return Err(error.to_string());
+                }
                 compacted.map_err(|e| e.to_string())?;
             }
         }

@@ -11,7 +11,7 @@ use crate::env::rng::Rng;
 use crate::storage::machine::Machine;
 
 impl Machine {
-    /// Runs a few rounds. Their budget is often so small that a merge outlasts them, and a node may miss one, as when
+    /// Gives the nodes a few turns. Those are often so small that a merge outlasts them, and a node may miss one, as when
     /// it hangs.
     pub(super) fn compact_together(&mut self, manifest: &Manifest) -> Result<(), String> {
         let alive = self.nodes.values().filter(|node| node.alive());
@@ -22,23 +22,22 @@ impl Machine {
             return Ok(());
         };
         let mut rng = Rng::new(self.config.seed ^ self.disk.operations());
-        let (share, failed) = (*rng.pick(&[1 << 10, 8 << 10, 32 << 10]), RefCell::new(None));
+        let (turn, failed) = (*rng.pick(&[1 << 10, 8 << 10, 32 << 10]), RefCell::new(None));
         let absence = *rng.pick(&[0, 200]);
         let on_error = |error: StoreError| {
             if !error.other_copy_may_have_it() {
                 failed.borrow_mut().get_or_insert(error.to_string());
             }
         };
-        for _ in 0..rng.between(1, 16) {
-            let present = stores
-                .iter()
-                .map(|it| &**it)
-                .filter(|_| !rng.chance(absence));
-            let (_, has_more) = compact_together(present, (&roots, Load::Light), share, on_error);
-            if !has_more || failed.borrow().is_some() {
-                break;
-            }
-        }
+        let budget = turn * stores.len() as u64 * rng.between(1, 16);
+        let all = stores.iter().map(|it| &**it);
+        compact_together(
+            || all.clone().filter(|_| !rng.chance(absence)).collect(),
+            (&roots, Load::Light),
+            (budget, turn),
+            || failed.borrow().is_none(),
+            on_error,
+        );
         failed.into_inner().map_or(Ok(()), Err)
     }
 }
