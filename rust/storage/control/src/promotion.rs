@@ -56,6 +56,7 @@ pub fn choose(candidates: &[Candidate]) -> Option<&Candidate> {
 pub struct Detector {
     silence_us_max: i64,
     last_heartbeat_us: BTreeMap<String, i64>,
+    polled_us: i64,
 }
 
 impl Detector {
@@ -64,6 +65,7 @@ impl Detector {
         Detector {
             silence_us_max,
             last_heartbeat_us: BTreeMap::new(),
+            polled_us: 0,
         }
     }
 
@@ -104,11 +106,15 @@ impl Detector {
         (silence >= self.silence_us_max).then_some(silence)
     }
 
-    /// Extends all deadlines after the detector itself was paused, for example because the machine slept.
-    pub fn extend_deadlines(&mut self, pause_us: i64) {
+    /// Begins a round of checks, and returns for how long the detector has listened since the last one. Time beyond
+    /// `interval_us_max` counts against no instance, because the detector itself was stopped or starved of CPU.
+    pub fn begin_round(&mut self, now_us: i64, interval_us_max: i64) -> i64 {
+        let passed_us = now_us - std::mem::replace(&mut self.polled_us, now_us);
+        let pause_us = (passed_us - interval_us_max).max(0);
         self.last_heartbeat_us
             .values_mut()
             .for_each(|last| *last += pause_us);
+        passed_us - pause_us
     }
 }
 
@@ -151,7 +157,7 @@ mod tests {
         detector.record_heartbeat("w", 400);
         assert_eq!(detector.overdue_us("w", 1499), None);
         assert_eq!(detector.overdue_us("w", 1500), Some(1000));
-        detector.extend_deadlines(2000);
+        assert_eq!(detector.begin_round(2100, 100), 100);
         assert_eq!(detector.overdue_us("w", 3000), None);
         assert_eq!(detector.overdue_us("unknown", 9999), None);
         assert!(detector.check("w", false, 50_000).is_some());

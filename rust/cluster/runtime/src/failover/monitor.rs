@@ -22,24 +22,18 @@ impl Supervisor {
         let check_interval =
             (detection / CHECKS_PER_DETECTION).clamp(Duration::from_millis(1), CHECK_INTERVAL_MAX);
         let mut detector = Detector::new(signed_micros(detection));
-        let (begun, mut last_us) = (Instant::now(), 0);
+        let begun = Instant::now();
         let mut was_idle = false;
         self.control.run(|| {
             if self.storage.is_closed() {
                 return None;
             }
             let now_us = signed_micros(begun.elapsed());
-            // If this process was stopped or starved of CPU, do not count that time against the instances.
-            let pause_us = now_us - last_us - 2 * signed_micros(check_interval);
-            if pause_us > 0 {
-                detector.extend_deadlines(pause_us);
-            }
-            let listened_us = now_us - last_us - pause_us.max(0);
+            let listened_us = detector.begin_round(now_us, 2 * signed_micros(check_interval));
             self.repair
                 .check_nodes(Duration::from_micros(listened_us.unsigned_abs()));
             self.volume.watch_outage();
             self.volume.meter.sample(self.volume.meter.age());
-            last_us = now_us;
             self.crash_if_due();
             if (self.storage.background.recover_soon).swap(false, Ordering::Relaxed)
                 && self.volume.lacks_quorum()

@@ -45,9 +45,6 @@ pub(crate) async fn watch_engines(client: Client, config: Config) {
             watch.crash_replicas();
         }
         client.sleep(POLL_US).await;
-        // Do not count time during which the monitor itself was paused or waiting for a failover.
-        let pause_us = (client.context.now_us.get() - now_us).saturating_sub(POLL_US);
-        watch.detector.extend_deadlines(pause_us as i64);
     }
 }
 
@@ -89,6 +86,7 @@ impl Monitor {
 
     async fn poll_heartbeats(&mut self, now_us: i64) -> Result<(), String> {
         let engines = Rc::clone(&self.client.session.engines);
+        self.detector.begin_round(now_us, POLL_US as i64);
         let mut dead = Vec::new();
         for engine_index in 0..engines.count() {
             let name = &engines.at(engine_index).name;
