@@ -1,6 +1,6 @@
-//! Managed runs: the simulator only injects faults, and `aurora-control` detects them and reacts.
+//! Managed runs: the simulator only injects faults, and the product's procedures detect them and react.
 //!
-//! The checkers do not call `aurora-control`. Times are counted in control ticks, so the same limits apply at every
+//! The checkers do not call those. Times are counted in control ticks, so the same limits apply at every
 //! time scale (`Config::time_scale`).
 //!
 //! | Module | Drives | Checked by |
