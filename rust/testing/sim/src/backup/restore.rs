@@ -117,7 +117,11 @@ impl Restore<'_> {
                 )))
             }
             // A snapshot is not restorable until the uploaded log covers its LSN.
-            (Ok(found), None) if found.lsn > self.catalog.manifest.covered() => None,
+            (Ok(found), None)
+                if *at != RestoreAt::Latest && found.lsn > self.catalog.manifest.covered() =>
+            {
+                None
+            }
             (Ok(found), _) => Some((found.history, found.lsn)),
             (Err(FindError::Read(_)), _) => None,
             (
