@@ -116,6 +116,8 @@ def test_the_first_server_takes_writes_while_a_second_one_is_the_writer(cluster_
                 assert writes(first)
                 # A connection from before the promotion stays open, and still writes.
                 assert kept.execute("UPDATE notes SET id = id").rowcount == len(keys)
+                listed = f"SELECT count(*) FROM pg_stat_activity WHERE pid = {kept.info.backend_pid}"
+                assert flags or ask(first.url, listed) == 1
             with au.open(cluster_dir, shared=True) as db:
                 assert db.sql("SELECT id FROM notes ORDER BY id").to_list() == [(key,) for key in keys]
                 # Only this handle is left of the workers.

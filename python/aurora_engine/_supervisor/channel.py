@@ -8,6 +8,7 @@
 | member | ``console``; socket | Answer a request of the web console. |
 | member | ``ping`` | The member answers ``role``. |
 | both | ``writer``, in the answer with a name | Which instance is the writer. |
+| member | ``leave`` | Exit if there are no clients. The relay gets this until it does. |
 | member | ``reload`` | Act as on SIGHUP. |
 | supervisor | ``role``, is a writer | The member serves in this role. |
 | supervisor | ``adopted``, yes or no | The answer to the oldest ``connection``, sent before the client is read. |

@@ -81,11 +81,6 @@ class Child:
         name = f"worker-{self.process.pid}" if self.is_relay else str(self.instance.name)
         return Instance(name, self.role or "down", lambda peer: self.channel.send("console", attached=peer))
 
-    def leave(self) -> None:
-        """Asks the process to exit if its clients have left. It gets no new ones."""
-        self.is_leaving = True
-        self.channel.send("leave")
-
     def wait_or_kill(self, seconds: float) -> None:
         """Waits for the process to exit, and kills it if it does not."""
         try:

@@ -191,23 +191,22 @@ class Supervisor:
     def _writers(self) -> list[Child]:
         return [child for child in self._children if child.role == "writer" and not child.is_leaving]
 
-    def _has_relay(self) -> bool:
-        return any(child.is_relay and not child.is_leaving for child in self._children)
-
     def _find_writer(self) -> None:
-        """Asks for the writer's name while it is no member, and ends the relay once it is one."""
+        """Asks for the writer's name while it is no member, and lets the relay end once it is one."""
         has_own_writer = any(not child.is_relay for child in self._writers())
-        for child in self._children:
-            if child.is_relay and (has_own_writer or child.is_leaving):
-                child.leave()
-        if not has_own_writer and not self._has_relay():
+        relays = [child for child in self._children if child.is_relay]
+        for relay in relays:
+            relay.is_leaving = has_own_writer
+            if has_own_writer:
+                relay.channel.send("leave")
+        if not has_own_writer and not relays:
             for child in self._children:
                 if child.role == "replica":
                     child.channel.send("writer")
 
     def _start_relay(self, writer: str, like: InstanceOptions) -> None:
         """Starts the process that serves the cluster endpoint while the writer belongs to another server."""
-        if self._writers() or self._has_relay() or any(child.instance.name == writer for child in self._children):
+        if self._writers() or any(child.is_relay or child.instance.name == writer for child in self._children):
             return
         _log.info("the writer is %s, of another server; the cluster endpoint passes writes on to it", writer)
         try:

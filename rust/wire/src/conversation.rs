@@ -147,7 +147,7 @@ impl<D: Dialogue> Task for Conversation<D> {
 
 pub(crate) fn within_login_timeout<O, T>(
     server: &Shared,
-    backend: &Backend,
+    backend: &Arc<Backend>,
     peer: &Peer<O>,
     log_in: impl FnOnce() -> Result<T>,
 ) -> Result<T> {
@@ -158,6 +158,7 @@ pub(crate) fn within_login_timeout<O, T>(
         true => Error::new(SqlState::QUERY_CANCELED, "the login took too long").mysql(1159),
         false => error,
     });
+    server.note_login(backend);
     record_login(backend, peer, session.as_ref().err());
     session.inspect(|_| peer.socket.borrow_mut().set_timeout(None))
 }

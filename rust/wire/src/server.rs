@@ -99,7 +99,7 @@ impl Server {
 
     /// Whether a connection still uses the handle from before [`Server::switch_to`].
     pub fn uses_previous_handle(&self) -> bool {
-        self.shared.previous_backend().is_some()
+        self.shared.uses_previous_backend()
     }
 
     /// Whether it has no connection, not even one that is logging in.
@@ -178,13 +178,7 @@ fn watch_memory_waits(shared: &Shared, stopped: &OwnedFd) {
     while !stops_within(DEADLOCK_CHECK_SECONDS) {
         aurora_memory::charge_unseen();
         if aurora_memory::is_awaited() || aurora_memory::has_gate_waiters() {
-            for backend in shared
-                .previous_backend()
-                .into_iter()
-                .chain([shared.backend()])
-            {
-                backend.database.check_memory_waits(&|| stops_within(0));
-            }
+            (shared.backend().database).check_memory_waits(&|| stops_within(0));
         }
     }
     aurora_memory::end_unseen_charge();

@@ -205,14 +205,22 @@ impl Shared {
         self.backends.lock().0.clone()
     }
 
-    /// The backend from before [`Shared::switch_to`], while it has connections.
-    pub fn previous_backend(&self) -> Option<Arc<Backend>> {
-        self.backends.lock().1.upgrade()
+    pub fn uses_previous_backend(&self) -> bool {
+        self.backends.lock().1.strong_count() > 0
     }
 
     pub fn switch_to(&self, database: Arc<SqlDatabase>) {
         let mut backends = self.backends.lock();
+        database.list_connections_of(&backends.0.database);
         *backends = (Backend::new(database), Arc::downgrade(&backends.0));
+    }
+
+    /// Lets new connections see one that was logging in during [`Shared::switch_to`].
+    pub fn note_login(&self, backend: &Arc<Backend>) {
+        let current = self.backend();
+        if !Arc::ptr_eq(&current, backend) {
+            current.database.list_connections_of(&backend.database);
+        }
     }
 
     pub fn is_idle(&self) -> bool {

@@ -55,7 +55,7 @@ impl Remote {
         true
     }
 
-    /// Asks all servers for new reports, and returns whether a recovery is still the way to a write quorum.
+    /// Asks the silent servers for reports, and returns whether a recovery is still the way to a write quorum.
     pub fn could_rebuild(&self, manifest: &Manifest) -> bool {
         self.probe(|fleet| fleet.has_write_quorum(manifest));
         VolumeRecovery::could_rebuild(manifest, &self.fleet_of(manifest))

@@ -93,6 +93,13 @@ impl SqlDatabase {
         }
     }
 
+    /// Adds the present connections of another handle to those that this one's statements list, cancel and end.
+    pub fn list_connections_of(&self, other: &SqlDatabase) {
+        if let (Some(own), Some(theirs)) = (&self.defaults.activities, &other.defaults.activities) {
+            theirs.list().iter().for_each(|activity| own.add(activity));
+        }
+    }
+
     /// The functions of the embedding program that its statements can call.
     pub fn host_functions(&self) -> &HostFunctions {
         &self.host_functions
