@@ -247,7 +247,7 @@ profile: dev-tools ## Record the profile that guides release builds; LLVM_PROFDA
 	$(MAKE) setup
 
 .PHONY: record-sql
-record-sql: debug-engine postgres $(if $(FILES),$(findstring pgvector,$(FILES)),pgvector) ## Record PostgreSQL's answers in tests/sql/cases; FILES=path for some files
+record-sql: debug-engine postgres $(if $(FILES),$(if $(findstring pgvector,$(FILES))$(findstring postgres18,$(FILES)),pgvector),pgvector) ## Record PostgreSQL's answers in tests/sql/cases; FILES=path for some files
 	$(PY) -m tests.sql.record $(FILES)
 
 .PHONY: record-mysql
@@ -267,11 +267,11 @@ postgres: ## Install Debian's PostgreSQL, the reference for the SQL tests, if th
 	@compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || $(call APT_INSTALL,postgresql)
 
 .PHONY: pgvector
-pgvector: ## Install conda-forge's PostgreSQL with pgvector into .pgvector, the reference for vectors; PGVECTOR_DIR=path names another
+pgvector: ## Install conda-forge's PostgreSQL 18 with pgvector into .pgvector, the reference for vectors and newer SQL; PGVECTOR_DIR=path names another
 	@test -x "$(PGVECTOR_DIR)/bin/initdb" || { \
 		command -v micromamba >/dev/null || { echo "pgvector is installed with micromamba, which is not on PATH; install it, or set PGVECTOR_DIR to an installation" >&2; exit 1; }; \
 		micromamba create --quiet --yes --prefix "$(PGVECTOR_DIR)" --override-channels --channel conda-forge \
-			'pgvector=0.8.*' postgresql; }
+			'pgvector=0.8.*' 'postgresql=18.*'; }
 
 .PHONY: mysql
 mysql: ## Install conda-forge's MySQL 8 into .mysql, the reference for the MySQL tests; MYSQL_DIR=path names another
