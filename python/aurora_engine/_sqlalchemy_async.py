@@ -7,6 +7,7 @@ the commit that releases the lock would never run.
 from __future__ import annotations
 
 import asyncio
+import os
 from collections import deque
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -24,9 +25,16 @@ class AsyncConnection:
     """Runs the calls of a connection in its thread. Cancelling the task stops the statement."""
 
     def __init__(self, connect: Callable[[], dbapi.Connection]) -> None:
-        self._thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="aurora-sqlalchemy")
+        self._threads: dict[int, ThreadPoolExecutor] = {}
         self.closed = False
         self.driver_connection = self.run(connect)
+
+    @property
+    def _thread(self) -> ThreadPoolExecutor:
+        """A fork inherits the connection without its thread, and the pool may still close it."""
+        if (process := os.getpid()) not in self._threads:
+            self._threads[process] = ThreadPoolExecutor(max_workers=1, thread_name_prefix="aurora-sqlalchemy")
+        return self._threads[process]
 
     def run(self, call: Callable[[], T]) -> T:
         """Lets the event loop go on while the call runs."""

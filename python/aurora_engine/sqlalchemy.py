@@ -2,8 +2,11 @@
 
 The path is relative after three slashes and absolute after four. ``aurora://`` is a new cluster in memory, which all
 connections of the engine share. The query has ``dbname`` and the options of ``aurora_engine.open``, as in
-``aurora:///data/shop?shared=true``. For a cluster that is already open, pass ``connect_args={"database": db}``.
-The same URLs work with ``create_async_engine``.
+``aurora:///data/shop?cache_bytes=50000000``. For a cluster that is already open, pass
+``connect_args={"database": db}``. The same URLs work with ``create_async_engine``.
+
+A directory is opened in shared mode, so that several processes can use it. With ``shared=false``, ``replicas``,
+``takeover`` or ``read_only``, it is opened as ``aurora_engine.open`` would open it.
 
 ``encryption_key_file`` in the query names a file with the key of an encrypted cluster.
 """
@@ -11,27 +14,31 @@ The same URLs work with ``create_async_engine``.
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import cached_property, partial
 from types import ModuleType
 from typing import Any
 
-from sqlalchemy import types
+from sqlalchemy import event, types
 from sqlalchemy.dialects import postgresql
 from sqlalchemy.dialects.postgresql.base import PGDialect, PGExecutionContext
 from sqlalchemy.dialects.postgresql.pg_catalog import INT2VECTOR
-from sqlalchemy.engine import URL, Dialect
+from sqlalchemy.engine import URL, Dialect, Engine
 from sqlalchemy.engine.interfaces import IsolationLevel
-from sqlalchemy.exc import ArgumentError
+from sqlalchemy.exc import ArgumentError, DisconnectionError
 
 from aurora_engine import dbapi
 from aurora_engine._sqlalchemy_async import AsyncConnection
 from aurora_engine.api import Cluster
 from aurora_engine.api.open import open as open_cluster
 from aurora_engine.backup import read_encryption_key
+from aurora_engine.dbapi._connection import connect_with_defaults
 
 _Processor = Callable[[Any], Any]
+_UNSHARED_OPTIONS = ("replicas", "takeover", "read_only")
+"""Shared mode refuses the first, and gives the second another meaning. The third works beside any other process."""
 
 
 class _Number(types.NumericCommon[Any]):
@@ -135,7 +142,17 @@ class AuroraDialect(PGDialect):
 
     def connect(self, *cargs: Any, **cparams: Any) -> Any:
         """Opens a connection."""
-        return dbapi.connect(*cargs, **{**cparams, "database": cparams["database"] or self._in_memory})
+        return self._connector(cargs, cparams)()
+
+    def _connector(self, cargs: Sequence[Any], cparams: dict[str, Any]) -> Callable[[], dbapi.Connection]:
+        defaults = {} if any(map(cparams.get, _UNSHARED_OPTIONS)) else {"shared": True}
+        database = cparams["database"] or self._in_memory
+        return partial(connect_with_defaults, defaults, *cargs, **{**cparams, "database": database})
+
+    @classmethod
+    def engine_created(cls, engine: Engine) -> None:
+        """Makes the pool of a forked process replace the connections that it has inherited."""
+        event.listen(engine, "checkout", _check_process)
 
     def is_disconnect(self, e: Exception, connection: Any, cursor: Any) -> bool:  # noqa: ARG002 - an override
         """Whether the connection or its cluster is closed."""
@@ -144,8 +161,9 @@ class AuroraDialect(PGDialect):
         )
 
     def do_ping(self, dbapi_connection: Any) -> bool:
-        """Tests a connection, and leaves no transaction open."""
-        _ask(dbapi_connection, "SELECT 1")
+        """Tests a connection, and leaves no transaction open. The pool replaces an inherited one after this."""
+        if not _is_inherited(dbapi_connection):
+            _ask(dbapi_connection, "SELECT 1")
         return True
 
     def get_isolation_level_values(self, dbapi_conn: Any) -> Sequence[IsolationLevel]:
@@ -194,12 +212,22 @@ class AsyncAuroraDialect(AuroraDialect):
     def connect(self, *cargs: Any, **cparams: Any) -> Any:
         """Opens a connection."""
         # Two connections must not each open a cluster in memory in their own threads.
-        cparams["database"] = cparams["database"] or self._in_memory
-        return AsyncConnection(partial(dbapi.connect, *cargs, **cparams))
+        return AsyncConnection(self._connector(cargs, cparams))
 
     def get_driver_connection(self, connection: Any) -> Any:
         """Returns the blocking connection."""
         return connection.driver_connection
+
+
+def _is_inherited(connection: Any) -> bool:
+    return bool(getattr(connection, "driver_connection", connection)._process != os.getpid())  # noqa: SLF001
+
+
+def _check_process(connection: Any, record: Any, proxy: Any) -> None:
+    if _is_inherited(connection):
+        # The session is the parent's, with its temporary tables and its locks, so it is not even closed here.
+        record.dbapi_connection = proxy.dbapi_connection = None
+        raise DisconnectionError("the connection belongs to the parent process")
 
 
 def _is_closed(connection: Any) -> bool:

@@ -25,6 +25,7 @@ class _Opened:
 
     cluster: Cluster
     options: dict[str, Any]
+    defaults: dict[str, Any]
     connections: int = 0
 
 
@@ -40,14 +41,15 @@ class _Clusters:
         self._lock = threading.RLock()
         self._opened: dict[str, _Opened] = {}
 
-    def acquire(self, path: str, options: dict[str, Any]) -> _Opened:
+    def acquire(self, path: str, options: dict[str, Any], defaults: dict[str, Any]) -> _Opened:
         with self._lock:
             opened = self._opened.get(path)
             if opened is not None:
                 opened.connections += 1
             if opened is None or opened.cluster.closed:
-                opened = self._opened[path] = _Opened(open_cluster(path, **options), options, connections=1)
-            elif options and options != opened.options:
+                cluster = open_cluster(path, **(defaults | options))
+                opened = self._opened[path] = _Opened(cluster, options, defaults, connections=1)
+            elif options and opened.defaults | options != opened.defaults | opened.options:
                 self.release(path, opened)
                 raise ProgrammingError(f"{path} is already open with other options; pass the same options, or none")
             return opened
@@ -82,6 +84,7 @@ class Connection:
         self.closed = False
         """Whether ``close`` was called."""
         self._session = cluster.sql_session(autocommit=autocommit, database=dbname)
+        self._process = os.getpid()
         self._release: weakref.finalize[Any, Any] | None = None
 
     @property
@@ -165,6 +168,18 @@ def connect(
         dbname: The SQL database within the cluster. The default is ``aurora``.
         **options: The options of ``aurora_engine.open``, such as ``shared=True``.
     """
+    return connect_with_defaults({}, database, autocommit, dbname=dbname, **options)
+
+
+def connect_with_defaults(
+    defaults: dict[str, Any],
+    database: StrPath | Cluster,
+    autocommit: bool = False,
+    *,
+    dbname: str | None = None,
+    **options: Any,
+) -> Connection:
+    """As ``connect``. The defaults are options that apply only if this call is the one that opens the cluster."""
     with _translating():
         if isinstance(database, Cluster):
             if options:
@@ -173,7 +188,7 @@ def connect(
         if database == ":memory:":
             raise ProgrammingError('":memory:" would name a directory; pass aurora_engine.open(memory=True) instead')
         path = os.path.realpath(location(database))
-        opened = _CLUSTERS.acquire(path, options)
+        opened = _CLUSTERS.acquire(path, options, defaults)
         try:
             connection = Connection(opened.cluster, autocommit=autocommit, dbname=dbname)
         except BaseException:
