@@ -35,6 +35,13 @@ def durations_in(fields: Iterable[tuple[str, str | None, str]]) -> dict[str, str
     return {name: "interval" for name, _, arrow in fields if arrow.startswith("Duration")}
 
 
+def unsupported_type(stored: str | None, arrow: str) -> str | None:
+    """Returns the fault and the remedy if no column can hold a field that ``arrow_columns`` describes."""
+    if stored is not None or arrow.startswith(("Nested", "Duration")) or "Null" in arrow:
+        return None
+    return f"no column type holds the Arrow type {arrow}; convert the column first"
+
+
 class Inference:
     """Collects the columns of a new table in the order in which they appear."""
 
@@ -59,8 +66,8 @@ class Inference:
                 stated.add(stored or "json")
             elif name in durations:
                 stated.add("text")
-            elif "Null" not in arrow:
-                raise self._error(name, f"no column type holds the Arrow type {arrow}; convert the column first")
+            elif fault := unsupported_type(stored, arrow):
+                raise self._error(name, fault)
 
     def add_files(self, files: Sequence[File], options: FileOptions, on_rows: Callable[[int], None]) -> None:
         """Adds the columns of files. ``on_rows`` receives the number of rows that were read."""

@@ -9,13 +9,13 @@ from typing import Any
 from aurora_engine.exceptions import MissingExtra
 
 
-def library(name: str) -> Any:
-    """Imports a library, or raises ``MissingExtra``."""
+def library(name: str, task: str = "load") -> Any:
+    """Imports a library, or raises ``MissingExtra`` with the name of the task that needs it."""
     try:
         return importlib.import_module(name)
     except ImportError as error:
         expected = f"{name}: pip install {name.partition('.')[0]}"
-        raise MissingExtra(f"load: missing library {expected}", expected=expected) from error
+        raise MissingExtra(f"{task}: missing library {expected}", expected=expected) from error
 
 
 def library_of(data: Any) -> str:

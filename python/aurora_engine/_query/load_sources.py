@@ -77,7 +77,7 @@ def source_of(
     rows = row_count(data)
     # Readers of these libraries do not know their rows; what others count may be gone once it is read.
     again = data if rows is not None and library_of(data) in _HOLDERS else None
-    return Source(_without_nesting(data, encoders), rows=rows, again=again)
+    return Source(without_nesting(data, encoders), rows=rows, again=again)
 
 
 def files_of(data: Any, options: FileOptions) -> list[File]:
@@ -117,7 +117,7 @@ def arrow_schema_of(data: Any) -> Any:
     return schema if hasattr(schema, "__arrow_c_schema__") else None
 
 
-def _without_nesting(data: Any, encoders: Mapping[str, Convert]) -> Iterable[Any]:
+def without_nesting(data: Any, encoders: Mapping[str, Convert]) -> Iterable[Any]:
     """The parts of a source, with lists, structs, maps and durations as text."""
     if library_of(data) == "polars" and hasattr(data, "height"):
         return [flat_polars(data, encoders)]

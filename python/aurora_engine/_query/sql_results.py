@@ -93,15 +93,19 @@ def _arrow_column(pa: Any, result: SqlResult, index: int, kind: str, digits: tup
     if element == "uuid":
         values = _uuid_bytes(values)
     if element == "numeric":
-        precision, scale = digits
-        fits = precision is not None and scale is not None and 0 <= scale <= precision <= _DECIMAL_DIGITS_MAX
-        arrow_type = pa.decimal128(precision, scale) if fits else None
+        arrow_type = decimal_type(pa, *digits)
     try:
         # Without a declared precision, the values decide.
         return pa.array(values, arrow_type if arrow_type is None or element == kind else pa.list_(arrow_type))
     except (pa.ArrowException, TypeError):
         # Arrow has no NaN or very long decimals, and one list type cannot hold arrays of varying dimensions.
         return _text_column(pa, result, index)
+
+
+def decimal_type(pa: Any, precision: int | None, scale: int | None) -> Any:
+    """Returns the Arrow type of a ``numeric`` with these digits, or ``None`` if it has none that all readers know."""
+    fits = precision is not None and scale is not None and 0 <= scale <= precision <= _DECIMAL_DIGITS_MAX
+    return pa.decimal128(precision, scale) if fits else None
 
 
 def _uuid_bytes(value: Any) -> Any:

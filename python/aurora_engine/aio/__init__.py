@@ -138,6 +138,14 @@ class Aio(_engine.Aio, Generic[C]):
         """Runs ``Cluster.sql`` in a worker thread and fetches all rows. Cancelling the task stops the statement."""
         return await sql_in(self.cluster, text, params, dialect)
 
+    async def register(self, name: str, data: object) -> None:
+        """The awaitable form of ``Cluster.register``. The cluster and this interface have the same tables."""
+        await to_thread(self.cluster.register, name, data)
+
+    async def unregister(self, name: str) -> bool:
+        """The awaitable form of ``Cluster.unregister``."""
+        return await to_thread(self.cluster.unregister, name)
+
     async def insert_many(self, table: _engine.Table[A] | str, rows: Iterable[A | RowInput] | ArrowRows) -> int:
         """Inserts rows atomically in a new transaction, and returns their number."""
         return await self._write_many(lambda tx, rows: tx.insert_many(table, rows), rows)

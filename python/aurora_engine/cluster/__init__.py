@@ -1,8 +1,8 @@
 """``ClusterCore``: what an open cluster does without the tools that serve it.
 
 Transactions, pages and quorums are implemented in Rust. ``ClusterCore`` adds independent mixins on top: ``tables``,
-``ddl``, ``objects``, ``functions``, ``indexes``, ``writes``, ``time_travel``, ``backups`` and ``regions``. The servers
-and the console build on it, and the package ``api`` joins them with it into the public ``Cluster``.
+``ddl``, ``objects``, ``functions``, ``frames``, ``indexes``, ``writes``, ``time_travel``, ``backups`` and ``regions``.
+The servers and the console build on it, and the package ``api`` joins them with it into the public ``Cluster``.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from aurora_engine.aio import Aio
 from aurora_engine.backup import Key, key_of
 from aurora_engine.cluster.backups import BackupControl
 from aurora_engine.cluster.ddl import Definitions
+from aurora_engine.cluster.frames import Frames
 from aurora_engine.cluster.functions import Functions
 from aurora_engine.cluster.indexes import Indexing
 from aurora_engine.cluster.instance_classes import instance
@@ -41,7 +42,7 @@ _MAKING = threading.Lock()
 
 
 class ClusterCore(
-    Writing, Tables, Definitions, Objects, Functions, Indexing, TimeTravel, BackupControl, MySqlFollowing
+    Writing, Tables, Definitions, Objects, Functions, Frames, Indexing, TimeTravel, BackupControl, MySqlFollowing
 ):
     """An open cluster, without the methods that start servers."""
 

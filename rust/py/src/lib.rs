@@ -110,6 +110,7 @@ mod _engine {
         },
         query::scan::{GroupBy, Scan},
         server::Listener,
+        sql::block_file::BlockFile,
         sql::result::{SqlResult, SqlRows},
         sql::session::{SqlSession, split_sql, sql_statements},
         sql::stored_text::{sql_text_of, sql_value_of, sql_vector_of},

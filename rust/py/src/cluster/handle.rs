@@ -33,9 +33,11 @@ use crate::interpreter::signals::signalled;
 use crate::query::options::{mode_name, parse_mode};
 use crate::query::scan::Scan;
 use crate::session::{Gil, OrRaise};
+use crate::sql::block_file::BlockFile;
 use crate::sql::functions::Definition;
 use crate::sql::result::SqlResult;
 use crate::sql::session::{SqlArgs, SqlSession};
+use crate::sql::tables::TableDefinition;
 use crate::statement::commit::PyCommit;
 use crate::statement::lookup::Get;
 use crate::statement::ops::{GetMany, Operation};
@@ -256,6 +258,7 @@ impl Cluster {
         let closed = detach(py, || cluster.close_unless(&|| signalled(&pending)));
         self.in_flight.close(py, fd);
         self.budget.lock().take();
+        self.db.sql.host_functions().tables.clear();
         match pending.into_inner() {
             Some(signal) => Err(signal),
             None => closed.or_raise(py),
@@ -457,6 +460,23 @@ impl Cluster {
             .map(|of| of.into_function(py, name))
             .transpose()?;
         Ok(self.db.sql.host_functions().set(name, function.as_ref()))
+    }
+
+    /// Adds, replaces or removes an Arrow source that SQL reads as a table. Returns whether there was one of that name.
+    fn _set_table(
+        &self,
+        py: Python<'_>,
+        name: &str,
+        definition: Option<TableDefinition>,
+    ) -> PyResult<bool> {
+        self.db.cluster(py)?;
+        let table = definition.map(|of| of.into_table(py, name)).transpose()?;
+        Ok(self.db.sql.host_functions().tables.set(name, table))
+    }
+
+    /// A new temporary file.
+    fn _block_file(&self, py: Python<'_>) -> PyResult<BlockFile> {
+        BlockFile::new(py, &self.db)
     }
 
     /// A SQL session, with its own transaction and settings.

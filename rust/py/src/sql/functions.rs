@@ -13,7 +13,7 @@ use crate::session::raise_sql;
 use crate::sql::parameters::parameter;
 use crate::sql::values::row_to_py;
 
-const EXTERNAL_ROUTINE_EXCEPTION: SqlState = SqlState("38000");
+pub const EXTERNAL_ROUTINE_EXCEPTION: SqlState = SqlState("38000");
 
 /// `aurora_engine._query.sql_functions.Definition`
 #[derive(FromPyObject)]

@@ -1,10 +1,13 @@
 //! The result of a SQL statement.
 
+use arrow_array::RecordBatch;
 use aurora_datum::custom::Embedding;
 use aurora_datum::{Context, Datum, Error, Modifier, SqlState};
 use aurora_sql::{Outcome, OutputColumn};
 use aurora_vector::{Element, Shape};
 use parking_lot::{Mutex, MutexGuard};
+use pyo3::IntoPyObjectExt;
+use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple};
 
@@ -14,7 +17,9 @@ use crate::interpreter::hooks::hooks;
 use crate::interpreter::lock::lock;
 use crate::interpreter::signals::check_interrupted;
 use crate::session::{OrRaise, raise_sql};
+use crate::sql::arrow::exact_array;
 use crate::sql::values::{datum_to_py, row_to_py};
+use crate::table::batches::Batches;
 
 /// The rows that `repr` shows.
 const PREVIEW_ROWS: usize = 20;
@@ -267,6 +272,39 @@ impl SqlResult {
         pyo3_arrow::PyArray::from_array_ref(array)
             .to_pyarrow(py)
             .map(Bound::unbind)
+    }
+
+    /// The next rows as Arrow data of this schema, after `first` have been read; None at the end. If the type of a column
+    /// cannot hold one of its values, it returns the position of that column.
+    fn _next_batch(
+        &self,
+        py: Python<'_>,
+        schema: pyo3_arrow::PySchema,
+        first: usize,
+    ) -> PyResult<Py<PyAny>> {
+        let mut guard = lock(py, &self.0);
+        let outcome = &mut *guard;
+        while first == outcome.fetched() && !outcome.is_complete() {
+            with_host(py, |host| outcome.advance(host))?;
+        }
+        let mut rows = Vec::new();
+        while let Some(row) = outcome.row(first + rows.len()).or_raise(py)? {
+            rows.push(row);
+        }
+        if rows.is_empty() {
+            return Ok(py.None());
+        }
+        let (schema, mut arrays) = (schema.into_inner(), Vec::new());
+        for (position, field) in schema.fields().iter().enumerate() {
+            let values = Vec::from_iter(rows.iter().filter_map(|row| row.get(position)));
+            match exact_array(field.data_type(), &values, outcome.context()) {
+                Some(array) => arrays.push(array),
+                None => return position.into_py_any(py),
+            }
+        }
+        let batch = RecordBatch::try_new(schema, arrays);
+        let batch = batch.map_err(|error| PyValueError::new_err(error.to_string()))?;
+        Batches::from(batch).into_py_any(py)
     }
 
     /// The result as a pyarrow table.

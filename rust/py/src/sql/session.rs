@@ -38,6 +38,19 @@ impl SqlArgs<'_, '_> {
         self.run_at(core, database, Dialect::Postgres)
     }
 
+    /// The same for a query in a view, whose rows are computed as they are read.
+    pub fn stream_in_database(self, core: &Core, database: &str) -> PyResult<SqlResult> {
+        let transaction_us = core.transaction_us(self.0.py())?;
+        self.with_request(Dialect::Postgres, |request| {
+            (core.db.sql).run_in(
+                &core.txn,
+                transaction_us,
+                Some(database),
+                request.streamed(),
+            )
+        })
+    }
+
     fn run_at(self, core: &Core, database: Option<&str>, dialect: Dialect) -> PyResult<SqlResult> {
         let transaction_us = core.transaction_us(self.0.py())?;
         self.with_request(dialect, |request| {

@@ -109,6 +109,11 @@ with_methods!(
             SqlArgs(text, None).run_in_database(&self.core, Some(database))
         }
 
+        /// The same, but it does not keep the rows. The view must stay open until they are read.
+        fn _stream_sql(&self, database: &str, text: &Bound<'_, PyAny>) -> PyResult<SqlResult> {
+            SqlArgs(text, None).stream_in_database(&self.core, database)
+        }
+
         /// Counts the rows of a table that a return to the view `then` would change, for at most `limit_ms`.
         fn _compare(&self, py: Python<'_>, then: &Bound<'_, View>, name: &str, limit_ms: u64) -> PyResult<Comparison> {
             let (now, then) = (&self.core.txn, &then.get().core.txn);

@@ -39,10 +39,10 @@ pub use aurora_sql_catalog::mysql::{
 pub use aurora_sql_catalog::partitions::is_hidden_check;
 pub use aurora_sql_catalog::routines::{HostCode, HostFunction};
 pub use aurora_sql_catalog::{
-    DEFAULT_DATABASE, FullName, declared_type, kind_of_object, primary_index,
+    DEFAULT_DATABASE, FullName, HostTable, SqlColumn, declared_type, kind_of_object, primary_index,
 };
 pub use aurora_sql_execute::stored::TextColumn;
-pub use aurora_sql_execute::{RowFile, RowsWritten, statement_timeout};
+pub use aurora_sql_execute::{HostRows, RowFile, RowsWritten, statement_timeout};
 pub use aurora_sql_plan::{BaseColumn, ColumnOrigin, FieldType, MySqlField, OutputColumn};
 pub use aurora_sql_schema::{
     ComputedDefault, DomainGuard, check_row_type_unused, claim_table, computed_default,

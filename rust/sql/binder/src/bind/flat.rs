@@ -63,6 +63,7 @@ impl Flat {
         match plan {
             Plan::Scan(scan) => self.scans.push(Scan::clone(scan)),
             Plan::Values { .. }
+            | Plan::Host(_)
             | Plan::Functions { .. }
             | Plan::Shared { .. }
             | Plan::WithScan { .. } => self.has_other_rows = true,

@@ -10,8 +10,8 @@ use aurora_sql_catalog::materialized::is_populated;
 use aurora_sql_catalog::mysql::no_table;
 use aurora_sql_catalog::routines::HostFunctions;
 use aurora_sql_catalog::{
-    Assumed, Catalog, FullName, Guarded, Object, Objects, PG_CATALOG, SearchPath, Serial, SqlTable,
-    TextCollation, Use, Used, UsedColumn, View, is_system_schema, no_relation,
+    Assumed, Catalog, FullName, Guarded, HostTables, Object, Objects, PG_CATALOG, SearchPath,
+    Serial, SqlTable, TextCollation, Use, Used, UsedColumn, View, is_system_schema, no_relation,
 };
 use aurora_sql_plan::{Access, Expr, Plan, Scan, SetCall, Slot};
 use aurora_sql_syntax::error::fail;
@@ -36,6 +36,10 @@ pub struct Namespace<'a> {
     pub objects: Arc<Objects>,
     /// It is not set for a text that is stored.
     pub host_functions: Option<&'a HostFunctions>,
+    /// It is not set within a routine.
+    pub host_tables: Option<&'a HostTables>,
+    /// Whether the text is a new definition, which must name none of those tables.
+    pub is_stored: bool,
     /// It is set for a text that is stored, whose literals get their values in it.
     pub context: Option<&'a Context>,
     /// What a plan that uses these names assumes.
@@ -54,6 +58,8 @@ impl<'a> Namespace<'a> {
         Ok(Namespace {
             catalog,
             host_functions: None,
+            host_tables: None,
+            is_stored: false,
             context: None,
             path,
             objects,
@@ -320,7 +326,7 @@ impl<'a> Binder<'a> {
         let (parts, mut view) = (name_parts(name)?, None);
         let found = match self.recorded(&parts, false) {
             Some(used) => self.find_used(&used).map(|found| (used.name, found)),
-            None => self.find(&parts),
+            None => (self.check_not_host_table(&parts)).and_then(|()| self.find(&parts)),
         };
         let table = match found {
             Ok((_, Found::Table(table))) => Ok(table),

@@ -73,6 +73,13 @@ impl SqlColumn {
         })
     }
 
+    /// The same for values of a stored type, with the SQL type that this implies.
+    pub fn of_stored(name: String, stored: DataType) -> Result<SqlColumn> {
+        let (ty, modifier) = implied_type(stored);
+        let column = SqlColumn::new(name, ty, modifier)?;
+        Ok(SqlColumn { stored, ..column })
+    }
+
     /// The column at a position of a table.
     pub fn of(table: &Table, position: usize) -> Result<SqlColumn> {
         let (column, nothing) = (&table.schema.columns()[position], Declaration::default());

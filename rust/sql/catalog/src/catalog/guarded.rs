@@ -151,6 +151,9 @@ pub struct Needs {
     pub large_stack: bool,
     pub privileges: Vec<Need>,
     pub extension_calls: Vec<ExtensionCall>,
+    /// Whether it has the name of a table of the embedding program. Its plan is then not cached: that would keep the
+    /// table's rows alive, and the name means something else to a client on the network.
+    pub names_host_table: bool,
     /// Whether it calls `pg_notify`, which needs a place for its notifications.
     pub outbox: bool,
     /// The name of a materialized view that it reads, and that must be refreshed first.

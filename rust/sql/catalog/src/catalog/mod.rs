@@ -8,6 +8,7 @@ mod config;
 mod extension_rights;
 mod extensions;
 mod guarded;
+mod host_tables;
 mod identity;
 pub mod materialized;
 mod members;
@@ -51,6 +52,7 @@ pub use column::{ColumnDefault, SqlColumn, key_value, visible_column};
 pub use config::{Config, DefaultPrivileges, StoredSetting};
 pub use extension_rights::{OTHER_FUNCTIONS, extension_function_oid};
 pub use guarded::{ExtensionCall, Guarded, Need, Needs};
+pub use host_tables::{HostTable, HostTables};
 pub use identity::Identity;
 pub use members::{
     NAMESAKE_SUFFIX, Serial, TextPart, collated_column, column_subject, column_with_id,

@@ -185,6 +185,24 @@ pub struct SearchPath {
     /// Whether the session reads the past. Its catalog has the roles of that time, so only the present ones can say
     /// who may use a schema and who bypasses policies.
     pub is_past: bool,
+    /// Whether the session has logged in, and so sees no table of the embedding program.
+    pub is_remote: Unkeyed<bool>,
+}
+
+/// A part of a path that no cached plan depends on. Paths that differ only in it are equal, and share their plans.
+#[derive(Clone, Copy, Debug)]
+pub struct Unkeyed<T>(pub T);
+
+impl<T> PartialEq for Unkeyed<T> {
+    fn eq(&self, _: &Unkeyed<T>) -> bool {
+        true
+    }
+}
+
+impl<T> Eq for Unkeyed<T> {}
+
+impl<T> std::hash::Hash for Unkeyed<T> {
+    fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
 }
 
 impl Default for SearchPath {
@@ -202,6 +220,7 @@ impl Default for SearchPath {
             schemas: vec![USER.to_owned(), PUBLIC.to_owned()],
             temporary: None,
             is_past: false,
+            is_remote: Unkeyed(false),
         }
     }
 }

@@ -16,6 +16,7 @@
 //! | `spill` | rows in temporary files |
 //! | `spool`, `shared` | the rows of an operator that are read again, and those of a shared `WITH` query |
 //! | `scan` | reads of tables and indexes |
+//! | `host_scan` | reads of the tables of the embedding program |
 //! | `parallel_query` | reads that run on the storage nodes |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `set`, `lock` | the other operators |
 //! | `cursor` | a query that outlasts its statement |
@@ -37,6 +38,7 @@ mod explain;
 mod expression;
 mod external;
 mod host;
+mod host_scan;
 mod join;
 mod large_values;
 mod lock;
@@ -94,6 +96,7 @@ pub use expression::standalone::Evaluator;
 pub(crate) use expression::standalone::{Services, evaluate_alone, within_limit};
 pub use external::{target_of, with_present_names};
 pub use host::{Timed, statement_timeout};
+pub use host_scan::HostRows;
 pub use scan::plain_reads::newer_than_snapshot;
 pub use spill::RowFile;
 pub use table_locks::TableLocks;

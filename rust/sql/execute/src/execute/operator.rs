@@ -10,6 +10,7 @@ use super::batch::{Morsel, Packer, Stage, Supply, is_worth_packing};
 use super::distinct::Distinct;
 use super::env::{Env, Run, address, internal};
 use super::expression::host_calls::BatchCompute;
+use super::host_scan::HostTableScan;
 use super::join::{HashJoin, NestedLoop};
 use super::lock::LockRows;
 use super::parallel_query::key_filter::KeyFilter;
@@ -242,6 +243,7 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
             Some(nearest) => Box::new(NearestScan::new(scan, nearest)),
             None => plain_scan(scan),
         },
+        Plan::Host(scan) => Box::new(HostTableScan::new(scan)),
         Plan::Values { rows, slots } => Box::new(ValuesScan::new(rows, slots)),
         Plan::Functions { calls, ordinality } => Box::new(FunctionScan::new(calls, *ordinality)),
         Plan::Shared { index, slots } => Box::new(SharedScan::new(*index, slots)),

@@ -45,9 +45,9 @@ pub use keys::{KEY_FUNCTIONS, KeyRule};
 pub use nearest::Nearest;
 pub use nulls::{is_null_with, rejects_nulls};
 pub use operator::{
-    Aggregate, AggregateCall, Frame, FrameBound, FrameExclusion, FrameUnit, Join, JoinFilters,
-    JoinKind, Lookup, LookupTest, OuterMatch, Plan, RowLock, Scan, SetCall, SetKind, SortKey,
-    Window, WindowCall, WindowFunction,
+    Aggregate, AggregateCall, Frame, FrameBound, FrameExclusion, FrameUnit, HostScan, Join,
+    JoinFilters, JoinKind, Lookup, LookupTest, OuterMatch, Plan, RowLock, Scan, SetCall, SetKind,
+    SortKey, Window, WindowCall, WindowFunction,
 };
 pub use partitions::{
     Leaf, PARTITION_FUNCTION, Partition, PartitionKeyPart, PartitionTree, Partitioning,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Function, Volatility};
 use aurora_engine::{LockMode, LockWaitPolicy};
-use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::{HostTable, SqlTable};
 use aurora_sql_syntax::recurse;
 
 use crate::plan::{Access, Expr, Query, Rescan, Slot, SlotSet};
@@ -12,6 +12,7 @@ use crate::plan::{Access, Expr, Query, Rescan, Slot, SlotSet};
 #[derive(Clone, Debug, PartialEq)]
 pub enum Plan {
     Scan(Box<Scan>),
+    Host(Box<HostScan>),
     /// Rows of expressions. A query without FROM has one row without columns.
     Values {
         rows: Vec<Vec<Expr>>,
@@ -144,6 +145,23 @@ impl Scan {
     pub fn position_of(&self, slot: Slot) -> Option<usize> {
         let (position, _) = self.columns.iter().find(|(_, own)| *own == slot)?;
         Some(*position)
+    }
+}
+
+/// All rows of a table of the embedding program.
+#[derive(Clone, Debug, PartialEq)]
+pub struct HostScan {
+    pub table: Arc<HostTable>,
+    pub alias: String,
+    /// The positions of the columns that are read, and their slots.
+    pub columns: Vec<(usize, Slot)>,
+}
+
+impl HostScan {
+    /// The expected number of its rows. A stream of unknown length counts as large, so that a join does not keep it.
+    pub fn rows(&self) -> f64 {
+        const UNKNOWN_ROWS: usize = 1_000_000;
+        self.table.rows.unwrap_or(UNKNOWN_ROWS) as f64
     }
 }
 
@@ -387,7 +405,7 @@ macro_rules! traversal {
         /// The operators directly below this one.
         pub fn $inputs(&$($mutable)? self) -> Vec<&$($mutable)? Plan> {
             match self {
-                Plan::Scan(_) | Plan::Values { .. } | Plan::Functions { .. } | Plan::Shared { .. } | Plan::WithScan { .. } | Plan::WorkTable { .. } => Vec::new(),
+                Plan::Scan(_) | Plan::Host(_) | Plan::Values { .. } | Plan::Functions { .. } | Plan::Shared { .. } | Plan::WithScan { .. } | Plan::WorkTable { .. } => Vec::new(),
                 Plan::With { query, input, .. } => vec![&$($mutable)? query.plan, input],
                 Plan::Filter { input, .. }
                 | Plan::Compute { input, .. }
@@ -407,7 +425,7 @@ macro_rules! traversal {
         pub fn $exprs(&$($mutable)? self) -> Vec<&$($mutable)? Expr> {
             let mut all = Vec::new();
             match self {
-                Plan::Shared { .. } | Plan::WorkTable { .. } | Plan::Distinct { .. } | Plan::Recursive { .. } | Plan::With { .. } => {}
+                Plan::Host(_) | Plan::Shared { .. } | Plan::WorkTable { .. } | Plan::Distinct { .. } | Plan::Recursive { .. } | Plan::With { .. } => {}
                 Plan::WithScan { run, .. } => all.push(run),
                 Plan::Set { order, .. } => all.extend(order.$iter().map(|key| &$($mutable)? key.value)),
                 Plan::Scan(scan) => {
@@ -630,6 +648,7 @@ impl Plan {
     pub fn own_slots(&self) -> Vec<Slot> {
         match self {
             Plan::Scan(scan) => scan.columns.iter().map(|(_, slot)| *slot).collect(),
+            Plan::Host(scan) => scan.columns.iter().map(|(_, slot)| *slot).collect(),
             Plan::With { id, .. } => vec![*id],
             Plan::Values { slots, .. }
             | Plan::WithScan { slots, .. }

@@ -313,6 +313,7 @@ impl Optimizer<'_> {
                     scan.access.entry_columns = entry_columns(&scan.table, index, columns);
                 }
             }
+            Plan::Host(scan) => scan.columns.retain(|(_, slot)| needed.contains(slot)),
             Plan::Shared { index, slots } => self.note_read(*index, slots, &needed),
             Plan::Sort { input, keep, .. } => *keep = written_by(input, &needed),
             Plan::Window(window) => window.keep = written_by(&window.input, &needed),

@@ -165,6 +165,7 @@ impl Optimizer<'_> {
         let streamed = |rows: f64| Estimate::of(rows.max(1.0), rows * ROW_COST);
         Ok(match plan {
             Plan::Scan(scan) => self.scan(scan, std::mem::take(conditions), goal)?,
+            Plan::Host(scan) => streamed(scan.rows()),
             Plan::Values { rows, .. } => streamed(rows.len() as f64),
             Plan::Functions { calls, .. } => {
                 let rows = calls.iter().map(|call| self.function_rows(call));

@@ -39,10 +39,10 @@ use aurora_session::{Database, Engine, SchemaEditor, Transaction, Via};
 use aurora_sql_binder::{Namespace, bind_on_row};
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::{
-    Catalog, EngineCatalog, FullName, ObjectStates, SearchPath, SqlColumn, SqlTable,
+    Catalog, EngineCatalog, FullName, HostTables, ObjectStates, SearchPath, SqlColumn, SqlTable,
     column_subject, count_catalog_work, no_relation,
 };
-use aurora_sql_execute::evaluating;
+use aurora_sql_execute::{evaluating, routine_depth};
 use aurora_sql_plan::Expr;
 use aurora_sql_plan::executor::Evaluate;
 use aurora_sql_syntax::Parsed;
@@ -214,10 +214,34 @@ impl<'a> Ddl<'a> {
 
     /// Binds something with the names that the session sees now.
     fn binding<T>(&self, bind: impl FnOnce(&Namespace<'_>) -> Result<T>) -> Result<T> {
+        self.binding_for(true, bind)
+    }
+
+    /// The same for a text that may not be stored. Only then can it read the tables of the embedding program.
+    fn binding_for<T>(
+        &self,
+        is_stored: bool,
+        bind: impl FnOnce(&Namespace<'_>) -> Result<T>,
+    ) -> Result<T> {
         let catalog = self.catalog()?;
         let mut names = Namespace::new(&catalog, self.path())?;
         names.context = Some(self.context);
+        (names.host_tables, names.is_stored) = (self.host_tables(), is_stored);
         bind(&names)
+    }
+
+    /// The tables of the embedding program, unless the statement is that of a routine or of a MySQL source.
+    fn host_tables(&self) -> Option<&'a HostTables> {
+        let is_own = routine_depth() == 0 && self.settings.mysql.logged.is_none();
+        let all = self.settings.activities.as_ref().filter(|_| is_own)?;
+        Some(&all.host_functions.tables)
+    }
+
+    /// Refuses the name of such a table, so that the statement does not reach a stored one that it hides.
+    fn check_not_host_table(&self, parts: &[String]) -> Result<()> {
+        let visible = self.host_tables().filter(|_| !self.path().is_remote.0);
+        let found = visible.and_then(|all| all.find(parts));
+        found.map_or(Ok(()), |table| Err(table.only_for_queries()))
     }
 
     /// The same for a query that is run and not stored, so it may call the functions of the embedding program.
@@ -229,6 +253,7 @@ impl<'a> Ddl<'a> {
             .activities
             .as_ref()
             .map(|of| &*of.host_functions);
+        names.host_tables = self.host_tables();
         bind(&names)
     }
 

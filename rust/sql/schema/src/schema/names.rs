@@ -243,6 +243,7 @@ impl<'a> Ddl<'a> {
     }
 
     pub(super) fn stored_name(&self, parts: &[String]) -> Result<String> {
+        self.check_not_host_table(parts)?;
         let (objects, catalog) = (self.objects()?, self.catalog()?);
         objects.check_schema(self.path(), parts)?;
         let candidates = objects.candidates(self.path(), parts)?;

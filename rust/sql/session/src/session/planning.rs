@@ -199,7 +199,7 @@ impl SqlDatabase {
             )?);
             // A constant whose computation was interrupted has stayed an expression, which makes a poor plan.
             interrupt::confirm()?;
-            if prepared.explain.is_none() {
+            if prepared.explain.is_none() && !prepared.statement.needs.names_host_table {
                 let bytes = aurora_memory::held().saturating_sub(held);
                 let cached = Cached::Plan(prepared.clone());
                 self.with_plans(path, |plans| plans.insert(request, cached, bytes));

@@ -96,6 +96,7 @@ impl Prepared {
         let types: Vec<Type> = request.types().collect();
         let (mut names, host_version) = (Namespace::new(&catalog, path)?, host_functions.version());
         names.host_functions = request.embedding.is_none().then_some(host_functions);
+        names.host_tables = names.host_functions.map(|of| &of.tables);
         let mut statement = Arc::new(match request.names() {
             Some(variables) => bind_embedded(request.text, tree, &names, variables, &types)?,
             None => bind(request.text, tree, &names, &types)?,

@@ -133,6 +133,13 @@ impl<'a> Request<'a> {
         Request { dialect, ..self }
     }
 
+    /// The same for a caller that reads the rows of a query as they come, and leaves its transaction alone until then.
+    #[must_use]
+    pub fn streamed(self) -> Request<'a> {
+        let reading = Reading::AtOnce;
+        Request { reading, ..self }
+    }
+
     /// Refuses columns other than those that the client expects.
     pub(super) fn check_columns(&self, columns: Option<&[OutputColumn]>) -> Result<()> {
         let types = |column: &OutputColumn| column.ty.oid();

@@ -386,6 +386,7 @@ impl Session {
         let catalog = EngineCatalog::seen_by(db, self.begun(), waiter)?;
         let mut names = Namespace::new(&catalog, &self.settings.path)?;
         names.host_functions = Some(&self.database.host_functions);
+        names.host_tables = Some(&self.database.host_functions.tables);
         let types = Vec::from_iter(request.types());
         let statement = bind(request.text, query, &names, &types)?;
         Ok(statement.parameters.clone())

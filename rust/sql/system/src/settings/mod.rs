@@ -182,7 +182,9 @@ impl Settings {
 
     /// The search path follows the current user.
     pub fn set_identity(&mut self, identity: Identity) {
-        self.path = Arc::new(self.path.for_user(identity.current()));
+        let mut path = self.path.for_user(identity.current());
+        path.is_remote.0 = identity.is_remote();
+        self.path = Arc::new(path);
         self.identity = identity;
     }
 

@@ -1,5 +1,6 @@
 //! The FROM clause: tables, subqueries, functions and joins.
 
+mod host_tables;
 pub(super) mod json_record;
 pub(super) mod presence;
 pub(super) mod rows_from;
@@ -441,6 +442,10 @@ impl Binder<'_> {
             || parts.last().cloned().unwrap_or_default(),
             |alias| name_of(&alias.name),
         );
+        if let Some(rows) = self.host_rows(&parts, &shown)? {
+            let source = aliased(rows, shown, alias)?;
+            return Ok(self.with_origins(source, None));
+        }
         self.pass_locks(Some(&shown));
         let first_need = self.needs.privileges.len();
         let named = self.relation_rows(&parts, &shown);

@@ -107,7 +107,10 @@ impl Binder<'_> {
             && relation.table.is_none()
             && !matches!(
                 source.plan,
-                Plan::Functions { .. } | Plan::Shared { .. } | Plan::WithScan { .. }
+                Plan::Host(_)
+                    | Plan::Functions { .. }
+                    | Plan::Shared { .. }
+                    | Plan::WithScan { .. }
             )
         {
             let (plan, needs) = (source.plan.clone(), first_need..self.needs.privileges.len());

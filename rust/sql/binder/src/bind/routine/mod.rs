@@ -58,7 +58,7 @@ pub(super) struct Routines<'a> {
     /// Whether the statement calls a function of the embedding program.
     calls_host: bool,
     /// The number of bodies and defaults that enclose the text, and the number of all so far.
-    depth: usize,
+    pub depth: usize,
     expansions: usize,
 }
 

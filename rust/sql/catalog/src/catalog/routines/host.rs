@@ -7,7 +7,7 @@ use aurora_datum::{Context, Datum, Declared, Result, Type, Volatility};
 use parking_lot::RwLock;
 
 use super::{Language, Parameter, ParameterMode, Routine, RoutineKind};
-use crate::catalog::{FullName, Object, ObjectBody};
+use crate::catalog::{FullName, HostTables, Object, ObjectBody};
 
 pub trait HostCode: Send + Sync + std::fmt::Debug {
     /// Gives one value of type `result` for each list of arguments.
@@ -32,13 +32,15 @@ pub struct HostFunctions {
     /// A function has one overload for each number of arguments.
     overloads: RwLock<Vec<Arc<Object>>>,
     version: AtomicU32,
+    /// The tables that the program has given the same handle.
+    pub tables: HostTables,
 }
 
 impl HostFunctions {
-    /// Changes whenever the functions do, so that cached plans are made again.
+    /// Changes whenever the functions or the tables do, so that cached plans are made again.
     #[inline]
     pub fn version(&self) -> u32 {
-        self.version.load(Ordering::Acquire)
+        (self.version.load(Ordering::Acquire)).wrapping_add(self.tables.version())
     }
 
     pub fn named(&self, name: &str) -> Vec<Arc<Object>> {

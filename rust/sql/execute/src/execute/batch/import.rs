@@ -9,7 +9,8 @@ use arrow_array::types::{
 };
 use arrow_array::{Array, ArrayRef, ArrowPrimitiveType, RecordBatch};
 use aurora_datum::{Modifier, Result, Type};
-use aurora_page::DataType;
+use aurora_page::{DataType, ValueRef};
+use aurora_scan::each_row;
 use aurora_sql_catalog::SqlColumn;
 use aurora_sql_plan::Slot;
 
@@ -28,17 +29,17 @@ impl Imported {
     pub(super) fn batch(&self, rows: &RecordBatch) -> Result<Batch> {
         let mut batch = Batch::new(rows.num_rows());
         for ((slot, column), array) in self.slots.iter().zip(&*self.columns).zip(rows.columns()) {
-            batch.push(Some(*slot), import(column, array)?.into());
+            batch.push(Some(*slot), import_column(column, array)?.into());
         }
         Ok(batch)
     }
 }
 
-fn import(column: &SqlColumn, array: &ArrayRef) -> Result<Column> {
+pub(crate) fn import_column(column: &SqlColumn, array: &ArrayRef) -> Result<Column> {
     let Some(data) = data_of(column, array) else {
         return Ok(Column::of_values(&convert(column, array)?));
     };
-    let valid = array.nulls().filter(|valid| valid.null_count() > 0);
+    let valid = array.logical_nulls().filter(|valid| valid.null_count() > 0);
     let nulls = valid.map_or_else(Vec::new, |valid| {
         valid.iter().map(|is_valid| !is_valid).collect()
     });
@@ -70,7 +71,10 @@ fn data_of(column: &SqlColumn, array: &ArrayRef) -> Option<Data> {
             numbers::<Float64Type>(Kind::Float, array, |value| value.to_bits().cast_signed())
         }
         (_, DataType::Decimal { precision, scale }) => {
-            let digits = array.as_primitive_opt::<Decimal128Type>()?.values();
+            let decimals = array.as_primitive_opt::<Decimal128Type>();
+            let digits = decimals
+                .filter(|of| u8::try_from(of.scale()) == Ok(scale))?
+                .values();
             let fits =
                 precision <= 18 || digits.iter().all(|digits| i64::try_from(*digits).is_ok());
             fits.then(|| {
@@ -79,7 +83,10 @@ fn data_of(column: &SqlColumn, array: &ArrayRef) -> Option<Data> {
                 })
             })?
         }
-        (Type::Text | Type::Varchar, DataType::Text) => texts(array, None),
+        (Type::Text | Type::Varchar, DataType::Text) => match array.as_string_opt::<i32>() {
+            Some(_) => texts(array, None),
+            None => copied_texts(array),
+        },
         (Type::Char, DataType::Text) => match column.modifier {
             Modifier::Length(length) if length as usize <= TEXT_BYTES_MAX => {
                 texts(array, Some(length as usize))
@@ -100,6 +107,20 @@ fn numbers<T: ArrowPrimitiveType>(
         kind,
         values.iter().map(|value| number(*value)).collect(),
     ))
+}
+
+/// Strings in any of Arrow's other forms, which only the tables of the embedding program have.
+fn copied_texts(array: &ArrayRef) -> Option<Data> {
+    let mut texts = Texts::new(None, 0);
+    let copied = each_row::<String>(&[(DataType::Text, &**array)], |row| {
+        match row[0] {
+            ValueRef::Text(text) if text.len() <= TEXT_BYTES_MAX => texts.push(text),
+            ValueRef::Null => texts.push(""),
+            _ => return Err(String::new()),
+        }
+        Ok(())
+    });
+    copied.is_ok().then_some(Data::Texts(texts))
 }
 
 fn texts(array: &ArrayRef, padding: Option<usize>) -> Option<Data> {

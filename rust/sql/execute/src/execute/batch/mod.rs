@@ -51,7 +51,7 @@ pub(super) use compare::{compare_within, keep_equal};
 pub(super) use drain::{Input, drain, drain_while};
 pub(super) use evaluate::{Merged, evaluate, is_small, select, spread};
 pub(super) use hash::{ABSENT, hash_rows};
-pub(super) use import::Imported;
+pub(super) use import::{Imported, import_column};
 pub(super) use join_index::{INDEX_BYTES_PER_ROW, JoinIndex, distinct_integers};
 pub(super) use key_table::KeyTable;
 pub(super) use local_groups::LocalGroups;

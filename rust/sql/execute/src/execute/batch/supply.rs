@@ -126,6 +126,7 @@ fn expected_rows(run: &Run, plan: &Plan) -> f64 {
     let rows_of = |input: &Plan| recurse(|| expected_rows(run, input));
     match plan {
         Plan::Scan(scan) => scan.rows,
+        Plan::Host(scan) => scan.rows(),
         Plan::Join(join) => join.rows,
         Plan::Aggregate(aggregate) => aggregate.rows,
         Plan::Window(window) => rows_of(&window.input),

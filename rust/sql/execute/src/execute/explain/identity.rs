@@ -41,6 +41,11 @@ pub(super) fn of_operator(plan: &Plan, title: &str, is_verbose: bool) -> Details
             let name = calls.first().map_or("", |call| call.function.name);
             owned([("Node Type", "Function Scan"), ("Function Name", name)])
         }
+        Plan::Host(scan) => owned([
+            ("Node Type", "Arrow Scan"),
+            ("Relation Name", scan.table.name.as_str()),
+            ("Alias", scan.alias.as_str()),
+        ]),
         Plan::Shared { index, .. } => owned([
             ("Node Type", "CTE Scan"),
             ("CTE Name", &(index + 1).to_string()),

@@ -13,6 +13,15 @@ impl<'p> Tree<'_, '_, 'p> {
             Plan::Shared { index, .. } => {
                 return (format!("CTE Scan on CTE {}", index + 1), Details::new());
             }
+            Plan::Host(scan) => {
+                let title = match (&scan.table.name, &scan.alias) {
+                    (name, alias) if name.eq_ignore_ascii_case(alias) => {
+                        format!("Arrow Scan on {name}")
+                    }
+                    (name, alias) => format!("Arrow Scan on {name} {alias}"),
+                };
+                return (title, Details::new());
+            }
             Plan::Aggregate(aggregate) => self.aggregate(aggregate),
             Plan::Values { rows, .. } => {
                 let subqueries = self.printer.join(

@@ -104,7 +104,9 @@ impl Ddl<'_> {
         let statement = mysql::parse_query_with_variables(query)
             .map(sqlparser::ast::Statement::Query)
             .and_then(|tree| {
-                self.bind_locked(|| self.binding(|names| variables.bind(query, &tree, names)))
+                self.bind_locked(|| {
+                    self.binding_for(false, |names| variables.bind(query, &tree, names))
+                })
             })
             .map_err(Error::without_position)?;
         refuse(&[(statement.writes, "locking rows in this statement's query")])?;
@@ -153,7 +155,7 @@ impl Ddl<'_> {
         };
         let fill = || {
             let mut insert = self
-                .binding(|names| {
+                .binding_for(false, |names| {
                     bind_filling(
                         &text,
                         &tree,

@@ -157,9 +157,10 @@ impl Ddl<'_> {
             Statement::AlterTable(name, actions, methods) => {
                 self.alter_mysql_table(name, actions, methods)
             }
-            Statement::RenameTables(pairs) => pairs
-                .iter()
-                .try_for_each(|(old, new)| self.rename_relation(&self.full_name(old)?, new)),
+            Statement::RenameTables(pairs) => pairs.iter().try_for_each(|(old, new)| {
+                self.check_not_host_table(old)?;
+                self.rename_relation(&self.full_name(old)?, new)
+            }),
             Statement::ExtendColumn { table, column } => self.extend_column(table, column),
             Statement::LearnCollation { table, collation } => {
                 self.learn_collation(table, *collation)

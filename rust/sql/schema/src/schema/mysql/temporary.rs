@@ -13,6 +13,7 @@ use crate::schema::Ddl;
 impl Ddl<'_> {
     /// The full name of an existing table, which may be a temporary one.
     pub(super) fn existing_name(&self, path: &[String]) -> Result<FullName> {
+        self.check_not_host_table(path)?;
         self.path()
             .unless_hidden(self.full_name(path)?, &self.catalog()?)
     }

@@ -173,6 +173,7 @@ impl Ddl<'_> {
             ObjectKind::Type | ObjectKind::Domain => objects.find_type(path, name)?,
             _ => {
                 objects.check_schema(path, name)?;
+                self.check_not_host_table(name)?;
                 let directory = self.directory()?;
                 return directory
                     .find(name)?

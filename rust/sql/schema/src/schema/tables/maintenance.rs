@@ -53,6 +53,7 @@ impl Ddl<'_> {
         name: &[String],
     ) -> Result<&'d Relation> {
         directory.objects.check_schema(self.path(), name)?;
+        self.check_not_host_table(name)?;
         directory
             .find(name)?
             .ok_or_else(|| no_relation(&name.join(".")))

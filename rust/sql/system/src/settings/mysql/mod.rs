@@ -127,6 +127,7 @@ impl Settings {
             path: Arc::new(SearchPath {
                 temporary: None,
                 is_past: self.path.is_past,
+                is_remote: self.path.is_remote,
                 dialect: Dialect::MySql,
                 sql_mode: SqlMode::default(),
                 collation: Collation::DEFAULT,

@@ -136,7 +136,8 @@ impl Ddl<'_> {
         let arguments = arguments_of(routine);
         let own_path = (self.own_path(routine)).filter(|_| routine.form == BodyForm::Quoted);
         let catalog = self.catalog()?;
-        let names = Namespace::new(&catalog, own_path.as_ref().unwrap_or(self.path()))?;
+        let mut names = Namespace::new(&catalog, own_path.as_ref().unwrap_or(self.path()))?;
+        (names.host_tables, names.is_stored) = (self.host_tables(), true);
         let mut columns = None;
         for text in statements(&routine.source) {
             columns = match (bindable(text)?, &arguments) {
