@@ -44,6 +44,7 @@ nav:
       - how-to/transactions.md
       - how-to/queries.md
       - how-to/bulk-load.md
+      - how-to/frames.md
       - how-to/asyncio.md
       - how-to/web-services.md
       - how-to/replicas-and-failover.md

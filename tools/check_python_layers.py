@@ -20,8 +20,8 @@ from pathlib import Path
 
 PACKAGE = "aurora_engine"
 CORE = (
-    "exceptions _engine _util audit _schema _files _query history backup change_log replication status endpoints "
-    "notifications faults aio cluster _hooks"
+    "exceptions _engine _util audit _schema _files _query _export history backup change_log replication status "
+    "endpoints notifications faults aio cluster _hooks"
 ).split()
 """What an open cluster is made of."""
 TOOLS = ["verifier", "_http", "console", "server"]

@@ -1,0 +1,1 @@
+"""Exports to Parquet: ``tables`` chooses the tables, ``parquet`` writes one, and ``folder`` places the files."""
