@@ -59,6 +59,13 @@ def test_ranges_of_ctid_read_each_row_once(db, key, bounds):
     assert read < 3100
 
 
+def test_the_offset_of_a_ctid_is_a_positive_smallint(db):
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, n int)")
+    db.sql("INSERT INTO t SELECT n, n / 7 FROM generate_series(0, 5000) n")
+    offsets = [int(ctid.split(",")[1][:-1]) for (ctid,) in db.sql("SELECT ctid::text FROM t").to_list()]
+    assert 0 < min(offsets) <= max(offsets) < 2**15
+
+
 def test_a_ctid_changes_with_each_step_of_a_counter(db):
     db.sql("CREATE TABLE t (id int PRIMARY KEY, n int, note text)")
     seen = db.sql("INSERT INTO t VALUES (1000, 0, 'a') RETURNING ctid").to_list()
