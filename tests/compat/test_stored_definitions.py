@@ -89,7 +89,8 @@ def check_converted(db):
             UNION ALL SELECT pg_get_expr(polqual, polrelid) FROM pg_policy
             UNION ALL SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef
             UNION ALL SELECT pg_get_triggerdef(oid) FROM pg_trigger
-            UNION ALL SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contypid <> 0
+            UNION ALL SELECT pg_get_constraintdef(oid) FROM pg_constraint
+                WHERE contypid <> 0 AND connamespace = 'public'::regnamespace
             UNION ALL SELECT pg_get_function_arguments('is_new'::regproc)
             UNION ALL SELECT pg_get_function_sqlbody('is_new'::regproc)"""
         texts = [text for (text,) in rows(session, shown)]

@@ -40,7 +40,7 @@ _COLUMNS = """
         CASE WHEN attnotnull THEN 'not null' ELSE '' END AS nullable,
         coalesce(pg_get_expr(adbin, adrelid), CASE WHEN attidentity = '' THEN '' ELSE 'identity' END) AS "default"
     FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
-    WHERE attrelid = $1::regclass ORDER BY attnum"""
+    WHERE attrelid = $1::regclass AND attnum > 0 ORDER BY attnum"""
 _MEMBERS = """
     SELECT conname AS name, pg_get_constraintdef(oid, true) AS definition
     FROM pg_constraint WHERE conrelid = $1::regclass

@@ -123,6 +123,7 @@ impl<D: Dialogue> Task for Conversation<D> {
             if !matches!(proceeded, Ok(Some(_)))
                 && let Some(dialogue) = self.dialogue.take()
             {
+                dialogue.session().count_end(proceeded.as_ref().err());
                 dialogue.close(&self.peer);
             }
             proceeded

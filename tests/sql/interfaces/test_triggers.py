@@ -212,7 +212,7 @@ def test_a_region_replica_gets_triggers_and_fires_none(tmp_path):
             "* FROM t",
             "* FROM log",
             "pg_get_triggerdef(oid) FROM pg_trigger",
-            "convalidated FROM pg_constraint",
+            "convalidated FROM pg_constraint WHERE conrelid <> 0",
         ]:
             assert run(replica, f"SELECT {query}") == run(db, f"SELECT {query}") != []
 

@@ -59,7 +59,8 @@ def rows_read(db, query, parameters=(), dialect="postgresql"):
             """SELECT attname, typname, adnum FROM pg_attribute
             LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
             JOIN pg_type t ON t.oid = atttypid JOIN pg_class c ON c.oid = attrelid
-            JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = 'public' AND relname = $1 AND attnum < 3""",
+            JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = 'public' AND relname = $1
+            AND attnum IN (1, 2)""",
             [("id", "int4", 1), ("up", "int4", None)],
         ),
         (
@@ -69,8 +70,8 @@ def rows_read(db, query, parameters=(), dialect="postgresql"):
             [("t77_a_key", "a"), ("t77_pkey", "id")],
         ),
         (
-            """SELECT n FROM pg_class JOIN (SELECT attrelid, count(*) n FROM pg_attribute GROUP BY 1) a
-            ON attrelid = oid WHERE relname = $1""",
+            """SELECT n FROM pg_class JOIN (SELECT attrelid, count(*) n FROM pg_attribute WHERE attnum > 0
+            GROUP BY 1) a ON attrelid = oid WHERE relname = $1""",
             [(4,)],
         ),
         (

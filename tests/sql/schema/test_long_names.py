@@ -20,4 +20,5 @@ def test_a_name_is_cut_once_nothing_has_it(db):
     assert db.sql(f"SELECT count({COLUMN}) FROM t").to_list() == [(0,)]
     db.sql("DROP TABLE t")
     db.sql(f"CREATE TABLE t ({COLUMN} int)")
-    assert db.sql("SELECT attname FROM pg_attribute WHERE attrelid = 't'::regclass").to_list() == [(COLUMN[:63],)]
+    names = db.sql("SELECT attname FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0")
+    assert names.to_list() == [(COLUMN[:63],)]

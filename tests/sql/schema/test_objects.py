@@ -206,7 +206,7 @@ def test_the_catalog_describes_tables_of_the_python_api(db):
     db.create_index(items, "by_name", "name", unique=True)
     columns = f"SELECT column_name, data_type, is_nullable FROM information_schema.columns WHERE table_name = '{name}'"
     assert run(db, columns) == [("name", "text", "NO"), ("stock", "bigint", "YES"), ("id", "bigint", "NO")]
-    assert run(db, "SELECT pg_get_constraintdef(oid) FROM pg_constraint ORDER BY 1") == [
+    assert run(db, "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid <> 0 ORDER BY 1") == [
         ("CHECK ((stock >= 0))",),
         ("PRIMARY KEY (id)",),
     ]
@@ -219,7 +219,9 @@ def test_the_catalog_describes_tables_of_the_python_api(db):
 def test_the_catalog_survives_a_constraint_on_a_hidden_key(db):
     run(db, "CREATE TABLE t ()")
     db.add_check("t", "numbered", au.col("rowid") > 0)
-    assert run(db, "SELECT pg_get_constraintdef(oid) FROM pg_constraint") == [("CHECK ((rowid > 0))",)]
+    assert run(db, "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid <> 0") == [
+        ("CHECK ((rowid > 0))",)
+    ]
     assert run(db, "SELECT column_name FROM information_schema.constraint_column_usage") == [(None,)]
 
 

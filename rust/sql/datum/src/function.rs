@@ -6,7 +6,8 @@
 //! - A parameter with `?` may be left out, and one with `...` repeats.
 //! - A parameter may have a name, as in `year:int4`. One like `silent:bool=false` may be left out too. The body gets that
 //!   default only if a later argument is given by name, and must otherwise assume it.
-//! - The result is a type, or columns such as `key:text value:json`.
+//! - The result is a type, or columns such as `key:text value:json`. A column of type `unknown` has the elements of the
+//!   first argument.
 //! - `stable` or `volatile` may follow, and `nulls` for a function that is not strict.
 //! - `in=pgcrypto` makes it a part of an extension, as does a type of that extension.
 //! - `for int4 int8` at the end declares one function for each type, which replaces `T`.

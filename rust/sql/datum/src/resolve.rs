@@ -19,6 +19,16 @@ pub struct Resolved {
     pub result: Type,
 }
 
+impl Resolved {
+    /// The names and types of the columns, if the function has several or names its only one.
+    pub fn columns(&self) -> impl Iterator<Item = (&'static str, Type)> {
+        self.function.columns.iter().map(|&(name, ty)| match ty {
+            Type::Unknown => (name, self.parameters[0].scalar()),
+            _ => (name, ty),
+        })
+    }
+}
+
 /// An overload, with its position among those of the name.
 #[derive(Clone, Copy)]
 struct Candidate<'a> {
@@ -63,14 +73,16 @@ pub fn resolve_among(
     let candidates = candidates(overloads, arguments);
     let function = match exact(&candidates, arguments) {
         Some(function) => function,
-        None => best(candidates, arguments).map_err(|state| match is_unsupported(name) {
-            true => Error::unsupported(format!("function {name}")),
-            false => no_overload(
-                state,
-                "function",
-                name,
-                &Vec::from_iter(arguments.iter().map(Type::to_string)),
-            ),
+        None => best(candidates, arguments).map_err(|state| {
+            match is_unsupported(name, arguments.len()) {
+                true => Error::unsupported(format!("function {name}")),
+                false => no_overload(
+                    state,
+                    "function",
+                    name,
+                    &Vec::from_iter(arguments.iter().map(Type::to_string)),
+                ),
+            }
         })?,
     };
     instantiate(&overloads[function.position], arguments)
@@ -87,7 +99,7 @@ pub fn resolve_operator(symbol: &str, arguments: &[Type]) -> Result<Resolved> {
     let function = match exact(&candidates, alike) {
         Some(function) => function,
         None => best(candidates, arguments).map_err(|state| {
-            if is_unsupported(symbol) {
+            if is_unsupported(symbol, arguments.len()) {
                 return Error::unsupported(format!("operator {symbol}"));
             }
             let mut words: Vec<String> = arguments.iter().map(Type::to_string).collect();

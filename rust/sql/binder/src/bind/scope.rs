@@ -94,6 +94,8 @@ pub(super) struct Relation {
     pub table: Option<(Arc<SqlTable>, Vec<Slot>)>,
     /// The columns that `*` leaves out: `tableoid` in the catalog, and those of SEARCH and CYCLE within their own query.
     pub unlisted: Vec<Column>,
+    /// Whether it is a table of the catalog, and not one of its views.
+    pub is_catalog_table: bool,
     /// The full name of a relation without an alias.
     pub origin: Option<FullName>,
     /// A function with one column: its name stands for that column and not for a record.

@@ -20,7 +20,7 @@ use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::{array_of, text_constant};
 use crate::bind::expr::subquery::subquery;
 use crate::bind::partitions::{in_partition, partition_oid};
-use crate::bind::scope::Relation;
+use crate::bind::scope::{Column, Relation};
 use crate::bind::{Binder, Rows, unsupported};
 
 pub(super) fn implied(function: Implied, arguments: Vec<Expr>, ty: Type) -> Expr {
@@ -145,13 +145,33 @@ fn searched_type(column: &Expr) -> Type {
 }
 
 impl Relation {
+    /// The same for a relation that is no stored table.
+    fn unstored_column(&self, name: &str) -> Result<Option<Expr>> {
+        let unlisted = self.unlisted.iter().find(|column| column.name == name);
+        let (None, true, [table_oid]) = (unlisted, self.is_catalog_table, &self.unlisted[..])
+        else {
+            return Ok(unlisted.map(Column::expr));
+        };
+        let row = || {
+            [table_oid]
+                .into_iter()
+                .chain(&self.columns)
+                .map(Column::expr)
+                .collect()
+        };
+        Ok(Some(match name {
+            "ctid" => implied(Implied::CatalogRowId, row(), TID.ty()),
+            "xmin" => implied(Implied::CatalogRowVersion, row(), XID.ty()),
+            "xmax" => Expr::constant(Datum::custom(Xid(0)), XID.ty())
+                .null_when(table_oid.expr().tested_for_null()),
+            "cmin" | "cmax" => return unsupported(format_args!("the system column {name}")),
+            _ => return Ok(None),
+        }))
+    }
+
     fn system_column(&self, binder: &Binder<'_>, name: &str) -> Result<Option<Expr>> {
         let Some((table, slots)) = &self.table else {
-            return Ok(self
-                .unlisted
-                .iter()
-                .find(|column| column.name == name)
-                .map(|column| column.expr()));
+            return self.unstored_column(name);
         };
         if name == "ctid" {
             binder.ctid_of.borrow_mut().push(table.clone());

@@ -494,7 +494,10 @@ impl Objects {
 
     /// The enum, or the array type of one, with this OID.
     pub fn type_with(&self, oid: u32) -> Option<Type> {
-        let element = self.get(EnumType::element_oid(oid))?.as_type()?;
+        let Some(object) = self.get(EnumType::element_oid(oid)) else {
+            return Type::standard_domain_with(oid);
+        };
+        let element = object.as_type()?;
         // A view names an extension's type by the OID of the extension.
         if EnumType::element_oid(oid) == oid {
             Some(element)

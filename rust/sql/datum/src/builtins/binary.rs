@@ -13,6 +13,7 @@ use crate::chunked;
 use crate::encoding::Encoding;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
+use crate::identifier::{NAME_BYTES_MAX, truncated};
 use crate::interrupt::{Pieces, byte_pieces, paced};
 use crate::time::Context;
 use crate::types::Type;
@@ -81,6 +82,24 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("float4send(float4) bytea", |c, a| send(c, a, Type::Float4)),
     scalar("float8send(float8) bytea", |c, a| send(c, a, Type::Float8)),
     scalar("uuid_send(uuid) bytea", |c, a| send(c, a, Type::Uuid)),
+    scalar("boolsend(bool) bytea", |c, a| send(c, a, Type::Bool)),
+    scalar("byteasend(bytea) bytea", |c, a| send(c, a, Type::Bytea)),
+    scalar("date_send(date) bytea", |c, a| send(c, a, Type::Date)),
+    scalar("interval_send(interval) bytea", |c, a| {
+        send(c, a, Type::Interval)
+    }),
+    scalar("numeric_send(numeric) bytea", |c, a| {
+        send(c, a, Type::Numeric)
+    }),
+    scalar("oidsend(oid) bytea", |c, a| send(c, a, Type::Oid)),
+    scalar("time_send(time) bytea", |c, a| send(c, a, Type::Time)),
+    scalar("timestamp_send(timestamp) bytea", |c, a| {
+        send(c, a, Type::Timestamp)
+    }),
+    scalar("timestamptz_send(timestamptz) bytea", |c, a| {
+        send(c, a, Type::TimestampTz)
+    }),
+    scalar("textsend(text) bytea stable", |c, a| send(c, a, Type::Text)),
     scalar("encode(bytea, text) text", encode),
     scalar("decode(text, text) bytea", decode),
     scalar("convert_to(text, text) bytea", |_, a| {
@@ -94,6 +113,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     scalar("length(bytea, text) int4", |_, a| {
         Ok(Datum::Int(decoded(a)?.chars().count() as i64))
+    }),
+    scalar("nameconcatoid(name, oid) name", |_, a| {
+        let suffix = format!("_{}", a[1].int());
+        let start = truncated(a[0].str(), NAME_BYTES_MAX - suffix.len());
+        Ok(Datum::text(format!("{start}{suffix}")))
     }),
     scalar("getdatabaseencoding() name stable", |_, _| {
         Ok(Datum::text("UTF8"))

@@ -30,6 +30,8 @@ mod variadic;
 
 use std::sync::LazyLock;
 
+use rustc_hash::FxHashSet;
+
 use crate::function::{Function, is_symbol};
 use crate::types::custom::CustomType;
 
@@ -98,22 +100,15 @@ impl Function {
     }
 }
 
-/// Whether PostgreSQL has a function or an operator of this name, which is missing here.
-pub(crate) fn is_unsupported(name: &str) -> bool {
-    const NAMES: &str = "*< *<= *> *>= armor cash_words dearmor decrypt decrypt_iv encrypt encrypt_iv \
-        pg_current_snapshot pg_get_object_address pg_identify_object_as_address pg_last_committed_xact \
-        pg_visible_in_snapshot to_ascii";
-    const PREFIXES: &str = "json_to_ jsonb_to_ lo_ pg_snapshot_ pg_xact_ pgp_ txid_";
-    // These work on PostgreSQL's own files, WAL, replication and kinds of index, or on XML.
-    const FAMILIES: &str = "brin_ cursor_to_xml database_to_xml loread lowrite pg_backup_ \
-        pg_collation_actual_version pg_control_ pg_copy_ pg_create_ pg_database_collation_actual_version \
-        pg_drop_replication_slot pg_event_trigger_ pg_extension_config_dump pg_extension_update_paths \
-        pg_get_catalog_foreign_keys pg_get_multixact_members pg_get_wal_resource_managers \
-        pg_import_system_collations pg_log_backend_memory_contexts pg_logical_ pg_ls_ pg_mcv_list_items pg_promote \
-        pg_read_ pg_relation_filepath pg_reload_conf pg_replication_ pg_rotate_logfile pg_settings_get_flags \
-        pg_stat_file pg_stat_reset_replication_slot pg_stat_reset_shared pg_stat_reset_single_function_counters \
-        pg_stat_reset_slru pg_stat_reset_subscription_stats pg_switch_wal pg_wal_replay_ pg_walfile_name \
-        query_to_xml schema_to_xml table_to_xml xml xpath";
-    let mut prefixes = PREFIXES.split(' ').chain(FAMILIES.split(' '));
-    NAMES.split(' ').any(|known| known == name) || prefixes.any(|prefix| name.starts_with(prefix))
+/// Whether PostgreSQL has such a function or operator, which is missing here.
+pub(crate) fn is_unsupported(name: &str, argument_count: usize) -> bool {
+    const NAMES: &str = "*< *<= *> *>= armor dearmor decrypt decrypt_iv encrypt encrypt_iv";
+    static LISTED: LazyLock<FxHashSet<&str>> = LazyLock::new(|| {
+        let lines = include_str!("refused_functions.txt").lines();
+        let lists = lines.filter(|line| !line.starts_with('#')).chain([NAMES]);
+        lists.flat_map(str::split_whitespace).collect()
+    });
+    name.starts_with("pgp_")
+        || LISTED.contains(name)
+        || LISTED.contains(format!("{name}/{argument_count}").as_str())
 }

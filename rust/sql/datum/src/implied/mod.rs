@@ -2,10 +2,12 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `catalog_rows` | the system columns of the catalog's tables |
 //! | `parts` | assignments to subscripts of arrays and of `jsonb` |
 //! | `row_ids` | `ctid` |
 //! | `sample` | TABLESAMPLE |
 
+mod catalog_rows;
 mod parts;
 mod row_ids;
 mod sample;
@@ -28,6 +30,10 @@ pub enum Implied {
     SetJson,
     /// Takes a row's place, the number of its key's columns, their values, and the row's other values. Gives its `ctid`.
     RowId,
+    /// Takes the `tableoid` and the values of a row of the catalog. Gives its `ctid`.
+    CatalogRowId,
+    /// The same for its `xmin`.
+    CatalogRowVersion,
     /// Computes [`key_limit`].
     KeyLimit,
     /// Takes a `ctid`, a position and the number of a key's columns. Gives the text of that column, if it has such a key.
@@ -41,11 +47,13 @@ pub enum Implied {
 }
 
 /// In the order of [`Implied`]. None is declared immutable, so that no stored or pushed-down expression names one.
-const DECLARATIONS: [Declaration; 9] = [
+const DECLARATIONS: [Declaration; 11] = [
     scalar("set_element(any...) any stable nulls", parts::set_element),
     scalar("set_slice(any...) any stable nulls", parts::set_slice),
     scalar("set_json(any...) jsonb stable nulls", parts::set_json),
     scalar("ctid(any...) tid stable nulls", row_ids::ctid),
+    scalar("catalog_ctid(any...) tid stable nulls", catalog_rows::ctid),
+    scalar("catalog_xmin(any...) xid stable nulls", catalog_rows::xmin),
     scalar("key_limit(tid, bool) int8 stable", |_, a| {
         Ok(Datum::Int(key_limit(
             a[0].get(),

@@ -3,6 +3,7 @@
 pub(crate) mod custom;
 pub(crate) mod enums;
 pub(crate) mod interval_fields;
+mod standard_domains;
 pub(crate) mod user;
 
 use std::fmt::{self, Display};
@@ -477,6 +478,10 @@ impl Type {
 
 impl Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A stored text has no other way to name such a domain.
+        if self.is_standard_domain() {
+            f.write_str("information_schema.")?;
+        }
         match self.is_defined() {
             true => f.write_str(&quoted(self.scalar().name()))?,
             false => f.write_str(self.entry().sql_name)?,

@@ -266,6 +266,12 @@ impl Execution {
         }
     }
 
+    /// Adds the pages of some of its work to the statistics of its database.
+    #[inline]
+    pub fn count_pages(&self, cost: Cost) {
+        (self.run().settings).count_pages(cost.pages_hit, cost.pages_read);
+    }
+
     /// The bytes that its operators have written to temporary files.
     #[inline]
     pub fn spilled_bytes(&self) -> u64 {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_datum::{Encoding, Result};
+use aurora_datum::{Encoding, Error, Result, SqlState};
 use aurora_runtime::Connection;
 use aurora_session::Host;
 use aurora_sql_catalog::error::OrSql;
@@ -60,6 +60,22 @@ impl Session {
             .for_each(|all| all.add(activity));
         self.settings.count_in_database(Event::Session);
         self.check_connection_limits(host)
+    }
+
+    /// Adds the times of a connection that ends to its database, and the cause unless the client has said goodbye.
+    pub fn count_end(&self, cause: Option<&Error>) {
+        if let Some(activity) = self.state.activity.get() {
+            let mut progress = activity.progress.lock();
+            self.settings.add_to_database(&progress.times());
+            progress.reset_times();
+        }
+        if let Some(error) = cause {
+            self.settings.count_in_database(match error.state() {
+                SqlState::CONNECTION_FAILURE => Event::Abandoned,
+                SqlState::ADMIN_SHUTDOWN => Event::Killed,
+                _ => Event::Fatal,
+            });
+        }
     }
 
     /// Records that the session waits for its client. Returns the settings that the client has not been told of.

@@ -1,4 +1,5 @@
-//! Measures the statements of clients for `pg_stat_statements`. Those of routines count towards their caller's.
+//! Measures the statements of clients for `pg_stat_statements` and `pg_stat_database`. Those of routines count towards their
+//! caller's.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -51,7 +52,7 @@ impl Drop for RunningCall {
     }
 }
 
-/// The start of a statement that is counted.
+/// The start of a statement. It is timed only if `pg_stat_statements` counts it.
 pub(super) struct Measurement {
     meter: Meter,
     /// The role at the start, which `SET ROLE` changes.
@@ -60,14 +61,23 @@ pub(super) struct Measurement {
 
 impl Measurement {
     #[inline]
-    pub fn start(settings: &Settings) -> Option<Measurement> {
-        settings
-            .statement_stats()?
-            .is_counting()
-            .then(|| Measurement {
-                meter: Meter::start(true),
-                user: settings.identity.current().oid,
-            })
+    pub fn start(settings: &Settings) -> Measurement {
+        let stats = settings.statement_stats();
+        Measurement {
+            meter: Meter::start(stats.is_some_and(|all| all.is_counting())),
+            user: settings.identity.current().oid,
+        }
+    }
+
+    fn stop(meter: Meter, settings: &Settings) -> Cost {
+        let cost = meter.stop();
+        settings.count_pages(cost.pages_hit, cost.pages_read);
+        cost
+    }
+
+    /// Counts only the pages of a statement that has failed.
+    fn fail(self, settings: &Settings) {
+        Measurement::stop(self.meter, settings);
     }
 
     /// Counts the statement now, or after its last row and its commit. `shape` is the text that has a plan.
@@ -79,7 +89,7 @@ impl Measurement {
         is_committing: bool,
     ) {
         let began = self.meter.began();
-        let mut cost = self.meter.stop();
+        let mut cost = Measurement::stop(self.meter, settings);
         let planning = outcome.planning.take();
         if let Some(planning) = planning.filter(|of| began.is_some_and(|began| of.ended >= began)) {
             cost.time = cost.time.saturating_sub(planning.time);
@@ -95,7 +105,7 @@ impl Measurement {
             text,
             shape,
         };
-        let stats = settings.statement_stats();
+        let stats = settings.statement_stats().filter(|_| began.is_some());
         let mut call = RunningCall {
             entry: stats.and_then(|all| all.entry(statement)),
             sample: Sample {
@@ -120,8 +130,9 @@ impl Session {
     ) -> Result<Outcome> {
         let measurement = Measurement::start(&self.settings);
         let mut outcome = run(self);
-        if let (Some(measurement), Ok(outcome)) = (measurement, &mut outcome) {
-            measurement.finish(&self.settings, texts, outcome, self.is_committing());
+        match &mut outcome {
+            Ok(outcome) => measurement.finish(&self.settings, texts, outcome, self.is_committing()),
+            Err(_) => measurement.fail(&self.settings),
         }
         outcome
     }
@@ -138,12 +149,12 @@ impl SqlDatabase {
     ) -> Result<Outcome> {
         let measurement = Measurement::start(settings);
         let mut outcome = run();
-        match (measurement, &mut outcome) {
-            (_, Err(error)) => settings.audit_refusal(&self.db, error, request.text),
-            (Some(measurement), Ok(outcome)) => {
-                measurement.finish(settings, [request.text; 2], outcome, false)
+        match &mut outcome {
+            Ok(outcome) => measurement.finish(settings, [request.text; 2], outcome, false),
+            Err(error) => {
+                measurement.fail(settings);
+                settings.audit_refusal(&self.db, error, request.text);
             }
-            (None, Ok(_)) => {}
         }
         outcome
     }

@@ -501,6 +501,10 @@ impl Outcome {
         if let (Ok(1), true, Some(locked)) = (&fetched, self.is_on_demand, &mut self.locked) {
             locked.push(execution.locked_rows(host)?);
         }
+        let cost = meter.map(Meter::stop);
+        if let Some(cost) = cost {
+            execution.count_pages(cost);
+        }
         self.spilled_bytes = self.spilled_bytes.max(execution.spilled_bytes());
         execution.update_context(&mut self.context);
         match fetched {
@@ -519,8 +523,8 @@ impl Outcome {
             },
         };
         self.limit_to(self.row_limit);
-        if let Some((meter, mut call)) = meter.zip(self.call.take()) {
-            call.add(meter.stop(), self.counted_rows(), self.spilled_bytes);
+        if let Some((cost, mut call)) = cost.zip(self.call.take()) {
+            call.add(cost, self.counted_rows(), self.spilled_bytes);
             self.call = (!self.is_complete()).then_some(call);
         }
         Ok(())

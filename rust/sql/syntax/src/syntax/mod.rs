@@ -60,7 +60,7 @@ pub use keys::{CollationSource, conflict_elements, names_collation, with_collati
 pub use labels::with_literals;
 pub use literals::{Lifted, lift_literals};
 pub use long_names::{may_have_long_name, with_short_names};
-pub use names::{RESERVED, is_reserved, name_of, name_parts, split_names};
+pub use names::{is_reserved, name_of, name_parts, split_names};
 pub use normalize::{Layout, normalized, query_id};
 pub use object_tree::{Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions};
 pub use objects::parse_sequence_options;

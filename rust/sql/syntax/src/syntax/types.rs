@@ -9,7 +9,8 @@ use sqlparser::ast::{
 use super::names::name_parts;
 
 /// PostgreSQL's types that are not supported, as opposed to names that are no type at all.
-const REFUSED: &str = "box circle line lseg path point polygon xml";
+const REFUSED: &str = "box cid circle gtsvector line lseg path pg_brin_bloom_summary pg_brin_minmax_multi_summary \
+    pg_dependencies pg_mcv_list pg_ndistinct pg_node_tree pg_snapshot point polygon txid_snapshot xml";
 
 /// Finds a type that is not built in, by the parts of its name.
 type Defined<'a> = &'a dyn Fn(&[String]) -> Result<Option<Type>>;
@@ -149,22 +150,23 @@ fn named_type(parts: &[String], is_recorded: bool, defined: Defined<'_>) -> Resu
         _ if is_recorded => None,
         [name] => Some(name),
         [schema, name] if schema == "pg_catalog" => Some(name),
-        // Tools cast to these when they imitate its views, whose columns have the base types here.
-        [schema, name] if schema == "information_schema" => match name.as_str() {
-            "sql_identifier" => return Ok(Type::Name),
-            "character_data" => return Ok(Type::Varchar),
-            _ => None,
-        },
+        [schema, name] if schema == "information_schema" => {
+            let found = Type::standard_domains().find(|ty| ty.name() == name);
+            if let Some(domain) = found {
+                return Ok(domain);
+            }
+            None
+        }
         _ => None,
     };
-    // In quotes, "char" is not `character`.
-    match built_in.and_then(|name| {
-        if name == "char" {
-            Some(Type::Letter)
-        } else {
-            Type::named(name)
-        }
-    }) {
+    let named = |name: &String| match name.as_str() {
+        // In quotes, "char" is not `character`.
+        "char" => Some(Type::Letter),
+        // The catalog's access lists are arrays of text.
+        "aclitem" => Some(Type::Text),
+        _ => Type::named(name),
+    };
+    match built_in.and_then(named) {
         Some(ty) => Ok(ty),
         None => defined(parts)?.ok_or_else(|| undefined(built_in.unwrap_or(&parts.join(".")))),
     }

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::claims::Claims;
-use super::counters::Counters;
+use super::counters::{Counters, Event};
 use super::statement_stats::StatementStats;
 
 /// The most bytes of a statement that are shown.
@@ -58,6 +58,58 @@ pub struct Progress {
     pub number: Option<(TxnId, i64)>,
     /// Its session's number among the [`Claims`].
     pub claimant: Option<u64>,
+    times: SessionTimes,
+}
+
+/// How a connection has spent its time from `since_us` to `until_us`.
+#[derive(Clone, Copy, Default)]
+struct SessionTimes {
+    since_us: i64,
+    until_us: i64,
+    active_us: u64,
+    idle_in_transaction_us: u64,
+}
+
+impl SessionTimes {
+    fn starting(now_us: i64) -> SessionTimes {
+        SessionTimes {
+            since_us: now_us,
+            until_us: now_us,
+            ..SessionTimes::default()
+        }
+    }
+}
+
+impl Progress {
+    /// Counts the time that has passed in the present state.
+    fn pass_time(&mut self, now_us: i64) {
+        let times = &mut self.times;
+        let passed_us = (now_us - times.until_us).max(0);
+        times.until_us += passed_us;
+        match self.state {
+            "" | "idle" => {}
+            "active" => times.active_us += passed_us.cast_unsigned(),
+            _ => times.idle_in_transaction_us += passed_us.cast_unsigned(),
+        }
+    }
+
+    /// The times that its database's counters do not have yet.
+    pub fn times(&mut self) -> [(Event, u64); 3] {
+        self.pass_time(wall_us());
+        let of = self.times;
+        [
+            (
+                Event::SessionTime,
+                (of.until_us - of.since_us).cast_unsigned(),
+            ),
+            (Event::ActiveTime, of.active_us),
+            (Event::IdleInTransactionTime, of.idle_in_transaction_us),
+        ]
+    }
+
+    pub fn reset_times(&mut self) {
+        self.times = SessionTimes::starting(wall_us());
+    }
 }
 
 /// Long work that a view of progress shows until this is dropped.
@@ -115,12 +167,16 @@ pub struct Activity {
 impl Activity {
     /// `wake` ends the connection's wait for its client.
     pub fn new(id: i32, peer: SocketAddr, wake: impl Fn() + Send + Sync + 'static) -> Activity {
+        let connected_us = wall_us();
         Activity {
             id,
             peer,
             is_relayed: false,
-            connected_us: wall_us(),
-            progress: Mutex::default(),
+            connected_us,
+            progress: Mutex::new(Progress {
+                times: SessionTimes::starting(connected_us),
+                ..Progress::default()
+            }),
             waits: Arc::default(),
             transport: OnceLock::new(),
             transaction: AtomicU64::new(0),
@@ -216,6 +272,7 @@ impl Activity {
     /// Records that a statement begins.
     pub fn begin(&self, text: &str) {
         let (mut progress, now) = (self.progress.lock(), wall_us());
+        progress.pass_time(now);
         aurora_datum::truncated(text, QUERY_BYTES_MAX).clone_into(&mut progress.query);
         progress.long_query =
             (progress.keeps_long_query && text.len() > QUERY_BYTES_MAX).then(|| text.into());
@@ -253,9 +310,10 @@ impl Activity {
     }
 
     pub fn wait(&self, state: &'static str, transaction_us: Option<i64>) {
-        let mut progress = self.progress.lock();
+        let (mut progress, now) = (self.progress.lock(), wall_us());
+        progress.pass_time(now);
         (progress.state, progress.changed_us, progress.transaction_us) =
-            (state, wall_us(), transaction_us);
+            (state, now, transaction_us);
         (progress.is_failing_over, progress.long_query) = (false, None);
     }
 }

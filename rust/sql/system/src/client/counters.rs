@@ -22,9 +22,13 @@ pub enum Counted {
     Index(u64, Option<u64>),
     /// With the hash of its name.
     Database(u64),
+    /// A view with one row for the instance, by the name under which it is reset.
+    Shared(&'static str),
 }
 
 impl Counted {
+    pub const BGWRITER: Counted = Counted::Shared("bgwriter");
+
     pub fn table(table: &Table) -> Counted {
         Counted::Table(table.stable_id().0)
     }
@@ -50,6 +54,13 @@ impl Counted {
 pub enum Event {
     Scan,
     Read,
+    /// Of a database: the rows that were read through an index.
+    Fetch,
+    /// The pages that were found in the cache, and those that storage had to send.
+    PageHit,
+    PageRead,
+    TempFile,
+    TempByte,
     Insert,
     Update,
     Delete,
@@ -62,6 +73,14 @@ pub enum Event {
     VacuumTime,
     ResetTime,
     Session,
+    /// The sessions that were ended by the loss of their client, by an error, and by an operator.
+    Abandoned,
+    Fatal,
+    Killed,
+    /// In microseconds, for the sessions that have ended.
+    SessionTime,
+    ActiveTime,
+    IdleInTransactionTime,
     Deadlock,
     Commit,
     Rollback,
@@ -71,7 +90,14 @@ impl Event {
     pub const CHANGES: [Event; 3] = [Event::Insert, Event::Update, Event::Delete];
 }
 
-type Entries = FxHashMap<Counted, [u64; Event::Rollback as usize + 1]>;
+type Counts = [u64; Event::Rollback as usize + 1];
+type Entries = FxHashMap<Counted, Counts>;
+
+fn add_events(counts: &mut Counts, events: &[(Event, u64)]) {
+    for (event, count) in events {
+        counts[*event as usize] += count;
+    }
+}
 
 /// It has a cache line of its own.
 #[derive(Debug, Default)]
@@ -102,20 +128,44 @@ pub struct Counters {
 }
 
 impl Counters {
-    pub fn add(&self, of: Counted, events: &[(Event, u64)]) {
+    fn free_shard(&self) -> Option<MutexGuard<'_, Entries>> {
         static THREADS: AtomicUsize = AtomicUsize::new(0);
         thread_local!(static HOME: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARDS);
         // A fork may inherit a mutex locked, so a statement never waits for one.
         let shards = self.shards.iter().cycle().skip(HOME.with(|home| *home));
-        let Some(mut entries) = shards.take(4 * SHARDS).find_map(|of| of.entries.try_lock()) else {
-            return;
-        };
-        let counts = entries.entry(of).or_insert_with(|| {
+        shards.take(4 * SHARDS).find_map(|of| of.entries.try_lock())
+    }
+
+    fn counts<'e>(&self, entries: &'e mut Entries, of: Counted) -> &'e mut Counts {
+        entries.entry(of).or_insert_with(|| {
             self.added.fetch_add(1, Ordering::Relaxed);
             Default::default()
-        });
-        for (event, count) in events {
-            counts[*event as usize] += count;
+        })
+    }
+
+    pub fn add(&self, of: Counted, events: &[(Event, u64)]) {
+        if let Some(mut entries) = self.free_shard() {
+            add_events(self.counts(&mut entries, of), events);
+        }
+    }
+
+    /// Adds to a table or an index, and adds its rows to its database, whose counts must not fall when a table is dropped.
+    pub fn add_within(&self, database: Counted, of: Counted, events: &[(Event, u64)]) {
+        let Some(mut entries) = self.free_shard() else {
+            return;
+        };
+        add_events(self.counts(&mut entries, of), events);
+        let sums = self.counts(&mut entries, database);
+        for &(event, count) in events {
+            match (event, of) {
+                (Event::Read, Counted::Index(..)) => {
+                    add_events(sums, &[(event, count), (Event::Fetch, count)])
+                }
+                (Event::Read | Event::Insert | Event::Update | Event::Delete, _) => {
+                    add_events(sums, &[(event, count)])
+                }
+                _ => {}
+            }
         }
     }
 
@@ -168,20 +218,56 @@ impl Counters {
     pub fn prune(&self, existing: &FxHashSet<Counted>) {
         self.added.store(0, Ordering::Relaxed);
         self.existing.store(existing.len(), Ordering::Relaxed);
-        self.retain(&|of| existing.contains(of));
+        self.retain(&|of| matches!(of, Counted::Shared(_)) || existing.contains(of));
     }
 }
 
-/// Reads the sums of all shards. Without counters they are 0.
-pub struct Totals<'c>(pub Option<&'c Counters>);
+/// The counts of one session since the end of its last transaction.
+#[derive(Debug, Default)]
+pub struct TransactionCounts(Mutex<Entries>);
+
+impl TransactionCounts {
+    pub fn add(&self, of: Counted, events: &[(Event, u64)]) {
+        add_events(self.0.lock().entry(of).or_default(), events);
+    }
+
+    pub fn clear(&self) {
+        // Clearing takes time for the whole capacity.
+        const KEPT_MAX: usize = 14;
+        let mut entries = self.0.lock();
+        entries.clear();
+        entries.shrink_to(KEPT_MAX);
+    }
+}
+
+/// Reads counts. Without a source they are 0.
+#[derive(Clone, Copy)]
+pub enum Totals<'c> {
+    Instance(Option<&'c Counters>),
+    Transaction(Option<&'c TransactionCounts>),
+}
 
 impl Totals<'_> {
     pub fn get(&self, of: Counted, event: Event) -> u64 {
-        self.0.map_or(0, |counters| counters.sum(of, &[event]))
+        let count = match self {
+            Totals::Instance(all) => all.map(|all| all.sum(of, &[event])),
+            Totals::Transaction(own) => {
+                own.and_then(|own| own.0.lock().get(&of).map(|counts| counts[event as usize]))
+            }
+        };
+        count.unwrap_or(0)
     }
 
     /// The sum over a table's indexes.
     pub fn of_indexes(&self, table: &Table, event: Event) -> u64 {
         Counted::indexes(table).map(|of| self.get(of, event)).sum()
+    }
+
+    /// A count of pages. Those of a primary key are also those of its table.
+    pub fn pages(&self, of: Counted, event: Event) -> u64 {
+        match of {
+            Counted::Table(id) => self.get(of, event) + self.get(Counted::Index(id, None), event),
+            _ => self.get(of, event),
+        }
     }
 }

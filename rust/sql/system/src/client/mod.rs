@@ -36,7 +36,7 @@ pub use activity::{Activities, Activity, Encryption, Signal, Task, Transport, wi
 pub(crate) use advisory::AdvisoryLocks;
 pub use advisory::{lock_key, lock_name};
 pub use claims::Claims;
-pub use counters::{Counted, Counters, Event, Totals};
+pub use counters::{Counted, Counters, Event, Totals, TransactionCounts};
 pub use exports::Export;
 pub use mysql::{Checkpoint, MySqlState, Tally, Warning};
 pub(crate) use outbox::Outbox;
@@ -201,6 +201,7 @@ pub struct SessionState {
     pub exports: Mutex<Vec<Arc<Export>>>,
     pub declared: Mutex<Vec<Weak<ListedCursor>>>,
     pub last_values: Mutex<LastValues>,
+    pub counts: TransactionCounts,
     /// The cursors that DECLARE has made, by name. An entry is dead once its cursor is closed.
     pub cursors: Mutex<FxHashMap<String, Weak<CurrentRows>>>,
     pub random: Arc<SeededRandom>,

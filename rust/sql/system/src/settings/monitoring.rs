@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_engine::Table;
 
 use super::Settings;
-use crate::client::{Activity, Counted, Counters, Event, StatementStats, Task};
+use crate::client::{Activity, Counted, Counters, Event, StatementStats, Task, Totals};
 
 impl Settings {
     /// The session's connection, if it has a client on the network.
@@ -31,10 +31,40 @@ impl Settings {
         Some(&self.activities.as_ref()?.statements)
     }
 
+    /// The counts of this instance.
+    pub fn totals(&self) -> Totals<'_> {
+        Totals::Instance(self.counters())
+    }
+
+    /// The counts of the session's transaction.
+    pub fn transaction_totals(&self) -> Totals<'_> {
+        Totals::Transaction(self.session.as_ref().map(|session| &session.counts))
+    }
+
     #[inline]
     pub fn count(&self, table: &Table, event: Event, count: u64) {
+        self.count_all(Counted::table(table), &[(event, count)]);
+    }
+
+    /// Counts work on a table or an index.
+    #[inline]
+    pub fn count_all(&self, of: Counted, events: &[(Event, u64)]) {
         if let Some(counters) = self.counters() {
-            counters.add(Counted::table(table), &[(event, count)]);
+            counters.add_within(Counted::database(&self.path.database), of, events);
+        }
+        if let Some(session) = &self.session {
+            session.counts.add(of, events);
+        }
+    }
+
+    /// Counts the pages that a statement has found in the cache, and those that it has had to fetch.
+    #[inline]
+    pub fn count_pages(&self, hit: u64, read: u64) {
+        if hit + read > 0 {
+            self.add_to_database(&[(Event::PageHit, hit), (Event::PageRead, read)]);
+        }
+        if let Some(counters) = self.counters().filter(|_| read > 0) {
+            counters.add(Counted::BGWRITER, &[(Event::PageRead, read)]);
         }
     }
 
@@ -52,6 +82,9 @@ impl Settings {
     }
 
     pub fn count_transaction(&self, is_committed: bool) {
+        if let Some(session) = &self.session {
+            session.counts.clear();
+        }
         self.count_in_database(if is_committed {
             Event::Commit
         } else {
@@ -60,8 +93,12 @@ impl Settings {
     }
 
     pub fn count_in_database(&self, event: Event) {
+        self.add_to_database(&[(event, 1)]);
+    }
+
+    pub fn add_to_database(&self, events: &[(Event, u64)]) {
         if let Some(counters) = self.counters() {
-            counters.add(Counted::database(&self.path.database), &[(event, 1)]);
+            counters.add(Counted::database(&self.path.database), events);
         }
     }
 }

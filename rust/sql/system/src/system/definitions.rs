@@ -43,7 +43,8 @@ impl Directory {
 
     /// The same for a type.
     pub fn type_text(&self, ty: Type, modifier: Modifier) -> String {
-        match (ty.is_defined() || ty.extension().is_some()) && !self.is_type_visible(ty) {
+        let lacks_schema = ty.is_defined() && !ty.is_standard_domain() || ty.extension().is_some();
+        match lacks_schema && !self.is_type_visible(ty) {
             true => format!(
                 "{}.{}",
                 quoted(&self.type_name(ty).schema),

@@ -10,6 +10,7 @@ use aurora_sql_catalog::{BUILT_IN_TRIGGERS, signature_oid};
 use rustc_hash::FxHashMap;
 
 use super::types::operator_classes;
+use super::valueless_types;
 
 /// The OID and the name of a type, which may be one that no value has here.
 pub(super) type Described = (u32, String);
@@ -109,6 +110,9 @@ pub(super) static HANDLERS: LazyLock<Vec<Handler>> = LazyLock::new(|| {
     for of in CustomType::all().filter(|of| of.ty().category_letter() != "R" && of.handlers.0 != "text") {
         add_conversions((of.ty().oid(), &of.ty().to_string()), of.handlers.0, of.handlers.1, if of.has_immutable_text { "iiii" } else { "siii" }, &[]);
     }
+    for of in valueless_types::ALL.iter().filter(|of| !of.handlers.0.is_empty()) {
+        add_conversions((of.oid, of.name), of.handlers.0, of.handlers.1, "iiii", &[]);
+    }
     add_conversions((2277, "anyarray"), "array_", [750, 751, 2400, 2401], "ssss", &[OID, INTEGER]);
     add_conversions((3831, "anyrange"), "range_", RANGES[0].range.handlers.1, "ssss", &[OID, INTEGER]);
     add_conversions((4537, "anymultirange"), "multirange_", RANGES[0].multirange.handlers.1, "ssss", &[OID, INTEGER]);
@@ -142,6 +146,8 @@ pub(super) static HANDLERS: LazyLock<Vec<Handler>> = LazyLock::new(|| {
     add(334, "spghandler", &[INTERNAL], (325, "index_am_handler"), "v");
     add(335, "brinhandler", &[INTERNAL], (325, "index_am_handler"), "v");
     add(2246, "fmgr_internal_validator", &[OID], (2278, "void"), "s");
+    // Some types have no binary form.
+    all.retain(|of| of.oid != 0);
     all
 });
 

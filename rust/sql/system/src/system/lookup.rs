@@ -51,7 +51,7 @@ const GROWING: [(&str, f64, &str, &str); 32] = [
         "",
     ),
     (
-        "pg_stat_all_indexes pg_stat_user_indexes",
+        "pg_stat_all_indexes pg_stat_user_indexes pg_statio_all_indexes pg_statio_user_indexes",
         2.0,
         "relid indexrelid relname indexrelname",
         "",

@@ -13,6 +13,7 @@
 //! | `comments`, `dependencies`, `procedures`, `settings`, `types`, `user_types` | the rows of some relations |
 //! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
 //! | `operators`, `row_types`, `shared` | operators and casts, the types of tables' rows, and more about roles |
+//! | `valueless_types`, `system_columns`, `keywords` | the types that are only listed, `ctid` and its relatives, and SQL's key words |
 //! | `partitions` | partitioned tables and their bounds |
 //! | `monitoring` | locks and statistics |
 //! | `standard` | the rest of `information_schema` |
@@ -32,6 +33,7 @@ mod handlers;
 mod index_methods;
 mod information_schema;
 mod kept;
+mod keywords;
 mod lookup;
 mod monitoring;
 pub mod mysql;
@@ -49,9 +51,11 @@ mod shared;
 mod shown;
 mod standard;
 mod stored_text;
+mod system_columns;
 mod tuning;
 mod types;
 mod user_types;
+mod valueless_types;
 mod view_text;
 mod violations;
 
@@ -69,8 +73,9 @@ pub use directory::{
 pub use dumps::{check_object_for_dump, check_table_for_dump, wants_complete_copy};
 pub use information_schema::{digits, interval_type, lengths};
 pub use kept::Kept;
+pub use keywords::keyword_rows;
 pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};
-pub use monitoring::{Locks, table_usage};
+pub use monitoring::{Locks, RESET_TARGETS, table_usage};
 pub use oids::DEFAULT_TABLESPACE;
 pub use operators::OPERATORS;
 pub use procedures::{Defined, Procedure, procedures};
@@ -81,7 +86,9 @@ pub use shared::has_passwords;
 pub use shown::{Definition, Style, install_printer};
 pub use standard::{call_rows, defined_routine_rows, routine_rows};
 pub use stored_text::{StoredText, has_zone, install_renamer, present_name};
+pub use system_columns::is_system_column;
 pub use types::default_class_name;
+pub use valueless_types::oid_of as valueless_type_oid;
 pub use violations::{
     HIDDEN, about_table, check_violation, contains_nulls, failing_row, in_postgres_words,
     not_null_violation,
@@ -156,6 +163,12 @@ pub fn relation(schema: &str, name: &str) -> Option<&'static Function> {
         .iter()
         .find(|of| of.schema == schema && of.function.name == name)
         .map(|of| of.function)
+}
+
+/// Whether a relation of the catalog is a table, and so has system columns.
+pub fn is_catalog_table(schema: &str, name: &str) -> bool {
+    let is_it = |of: &BuiltIn| of.schema == schema && of.function.name == name;
+    (RELATIONS.iter()).any(|of| of.oid < directory::FIRST_VIEW && is_it(of))
 }
 
 fn declaration(name: &str) -> &'static Declaration {

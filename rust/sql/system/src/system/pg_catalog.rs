@@ -27,7 +27,7 @@ use super::oids::{
 use super::operators::equality;
 use super::policies::has_switch;
 use super::procedures::SQL_LANGUAGE;
-use super::row_types::{pseudo_types, row_types};
+use super::row_types::row_types;
 use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::settings::settings;
 use super::shown::Style;
@@ -61,7 +61,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
             a.modifier.code(), is_by_value(a.ty), alignment(a.ty), d.tuned_column(of, number, tuning::STORAGE).unwrap_or(storage(a.ty)),
             d.tuned_column(of, number, tuning::COMPRESSION).unwrap_or(""), a.not_null,
             a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| "s"), false, !is_inherited(of), i32::from(is_inherited(of)), a.collation_oid(), d.column_rights(of, &a.name).and_then(|rights| d.acl_of(rights)), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
-        ]).collect()),
+        ]).chain(super::system_columns::rows(d)).collect()),
     relation(PG_ATTRDEF, "pg_attrdef", "oid:oid adrelid:oid adnum:int2 adbin:text",
         |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.held_default(a)?])).collect()),
     relation(PG_TYPE, "pg_type",
@@ -70,7 +70,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          typinput:regproc typoutput:regproc typreceive:regproc typsend:regproc typmodin:regproc typmodout:regproc \
          typanalyze:regproc typalign:\"char\" typstorage:\"char\" typnotnull:bool typbasetype:oid typtypmod:int4 \
          typndims:int4 typcollation:oid typdefaultbin:text typdefault:text typacl:text[]",
-        |d| types(d).into_iter().chain(pseudo_types()).chain(row_types(d)).collect()),
+        |d| types(d).into_iter().chain(super::valueless_types::rows()).chain(row_types(d)).collect()),
     relation(3501, "pg_enum", "oid:oid enumtypid:oid enumsortorder:float4 enumlabel:name", |d| {
         let enums = d.own_objects().filter_map(|object| object.as_type()?.as_enum());
         let labels = enums.flat_map(|of| of.labels.iter().map(move |label| (of, label)));

@@ -1,39 +1,18 @@
-//! The types that the catalog lists although no value has them: pseudo-types, and the row types of tables and views.
+//! The row types of tables and views, and the names of all types that the catalog lists without a [`Type`].
 //!
 //! A row type has the OID of its relation.
 
 use std::sync::{Arc, LazyLock};
 
-use aurora_datum::{Datum, Result, Type, quoted};
-use aurora_sql_catalog::PG_CATALOG;
+use aurora_datum::{Datum, Result, Type};
 
 use super::directory::{Directory, Family, Key, Relation};
 use super::handlers::{conversions, handler, subscript_handler};
 use super::kept::Kept;
 use super::lookup::Sought;
-use super::oids::{CATALOG_SCHEMA, OWNER, PG_TYPE};
+use super::oids::PG_TYPE;
 use super::rows::{Rows, row};
-use super::{position, rows_of};
-
-/// Each has its OID, its name and its length.
-#[rustfmt::skip]
-const PSEUDO_TYPES: [(u32, &str, i16); 21] = [
-    (269, "table_am_handler", 4), (325, "index_am_handler", 4), (2275, "cstring", -2), (2276, "any", 4), (2277, "anyarray", -1),
-    (2278, "void", 4), (2279, "trigger", 4), (2280, "language_handler", 4), (2281, "internal", 8), (2283, "anyelement", 4),
-    (2776, "anynonarray", 4), (3115, "fdw_handler", 4), (3310, "tsm_handler", 4), (3500, "anyenum", 4), (3831, "anyrange", -1),
-    (3838, "event_trigger", 4), (4537, "anymultirange", -1), (5077, "anycompatible", 4), (5078, "anycompatiblearray", -1),
-    (5079, "anycompatiblenonarray", 4), (5080, "anycompatiblerange", -1),
-];
-
-/// Their rows in `pg_type`.
-#[rustfmt::skip]
-pub(super) fn pseudo_types() -> Rows {
-    let none = handler("");
-    PSEUDO_TYPES.map(|(oid, name, length)| row![
-        oid, name, CATALOG_SCHEMA, OWNER, length, length > 0, "p", "P", false, true, ",", 0, none, 0, 0, none, none, none, none, none,
-        none, none, match length { 4 => "i", -2 => "c", _ => "d" }, if length == -1 { "x" } else { "p" }, false, 0, -1, 0, 0, (), (), (),
-    ]).into()
-}
+use super::{position, rows_of, valueless_types};
 
 /// The rows in `pg_type` of the listed relations' types, and of their array types.
 #[rustfmt::skip]
@@ -131,8 +110,8 @@ impl Directory {
 
     /// The name of such a type, as the search finds it.
     pub fn listed_type_text(&self, oid: u32) -> Option<String> {
-        if let Some((_, name, _)) = PSEUDO_TYPES.iter().find(|of| of.0 == oid) {
-            return Some(quoted(name));
+        if let Some(name) = valueless_types::name_of(oid) {
+            return Some(name);
         }
         let (of, array) = self.row_type(oid)?;
         Some(self.relation_text(of.oid) + if oid == array { "[]" } else { "" })
@@ -141,15 +120,14 @@ impl Directory {
     pub fn is_listed_type_visible(&self, oid: u32) -> Option<bool> {
         match self.row_type(oid) {
             Some((of, _)) => Some(self.is_relation_visible(of)),
-            None => PSEUDO_TYPES.iter().any(|of| of.0 == oid).then_some(true),
+            None => valueless_types::name_of(oid).map(|_| true),
         }
     }
 
     /// The OID of such a type, or of its array type.
     pub fn find_listed_type(&self, parts: &[String], is_array: bool) -> Result<Option<u32>> {
-        let is_named = |name: &str| parts == [name] || parts == [PG_CATALOG, name];
-        if let Some((oid, ..)) = PSEUDO_TYPES.iter().find(|of| is_named(of.1) && !is_array) {
-            return Ok(Some(*oid));
+        if let Some(oid) = valueless_types::oid_of(parts, is_array) {
+            return Ok(Some(oid));
         }
         let found = self.find(parts)?.and_then(|of| self.row_type(of.oid));
         Ok(found.map(|(of, array)| if is_array { array } else { of.oid }))

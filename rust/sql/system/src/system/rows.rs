@@ -1,7 +1,7 @@
 //! How a relation of the catalog is declared.
 
-use aurora_datum::Datum;
 use aurora_datum::custom::Xid;
+use aurora_datum::{Datum, Numeric};
 
 use super::directory::Directory;
 
@@ -18,6 +18,8 @@ pub(super) struct Declaration {
     pub is_live: bool,
     /// The names of the columns that `rows` gives, in its order, if the others are always null.
     filled: Option<&'static str>,
+    /// Whether the counts and durations among those others are 0 instead.
+    has_zeros: bool,
 }
 
 impl Declaration {
@@ -35,20 +37,34 @@ impl Declaration {
         }
     }
 
+    /// As [`Declaration::filling`], for a view of statistics. Monitoring takes a null for a fault.
+    pub const fn counting(self, columns: &'static str) -> Declaration {
+        Declaration {
+            has_zeros: true,
+            ..self.filling(columns)
+        }
+    }
+
     pub fn position(&self, column: &str) -> usize {
         let mut names = self.columns.split(' ').map(|of| of.split(':').next());
         (names.position(|name| name == Some(column)))
             .unwrap_or_else(|| panic!("{} has no column {column}", self.name))
     }
 
-    /// Adds the columns that are always null.
+    /// Adds the columns that are always null or 0.
     pub fn widen(&self, rows: &mut Rows) {
         let Some(filled) = self.filled else { return };
         let positions: Vec<usize> = filled.split(' ').map(|of| self.position(of)).collect();
-        let nulls = vec![Datum::Null; self.columns.split(' ').count()];
+        let blank = |column: &str| match column.split_once(':').filter(|_| self.has_zeros) {
+            Some((_, "int8")) => Datum::Int(0),
+            Some((_, "float8")) => Datum::Float8(0.0),
+            Some((_, "numeric")) => Datum::Numeric(Numeric::new(0, 0)),
+            _ => Datum::Null,
+        };
+        let blanks: Vec<Datum> = self.columns.split(' ').map(blank).collect();
         for row in rows {
             debug_assert_eq!(row.len(), positions.len(), "{}", self.name);
-            let values = std::mem::replace(row, nulls.clone());
+            let values = std::mem::replace(row, blanks.clone());
             for (position, value) in positions.iter().zip(values) {
                 row[*position] = value;
             }
@@ -69,6 +85,7 @@ pub(super) const fn relation(
         rows,
         is_live: false,
         filled: None,
+        has_zeros: false,
     }
 }
 

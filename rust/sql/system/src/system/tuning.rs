@@ -227,7 +227,7 @@ impl StatisticsEntry<'_> {
         self.object.expressions.iter().map(named).collect()
     }
 
-    fn shown_expressions(&self, d: &Directory) -> impl Iterator<Item = String> {
+    pub fn shown_expressions(&self, d: &Directory) -> impl Iterator<Item = String> {
         let shown = |text: String| d.shown_expression(&text, self.relation.oid, Style::Plain);
         self.expressions().into_iter().map(shown)
     }

@@ -117,8 +117,9 @@ pub(super) fn domain_constraints(d: &Directory) -> Rows {
 
 impl Directory {
     fn domains(&self) -> impl Iterator<Item = (&Object, &Domain)> {
-        self.own_objects()
-            .filter_map(|of| Some((&**of, of.as_domain()?)))
+        let own = self.own_objects().map(|of| &**of);
+        let all = self.standard_domains().iter().chain(own);
+        all.filter_map(|of| Some((of, of.as_domain()?)))
     }
 
     pub(super) fn domain_checks(&self) -> impl Iterator<Item = (&Object, &DomainCheck)> {

@@ -62,6 +62,8 @@ fn source_of(
     let own_row = own_row.or_else(|| renames.then(|| row_of(&rows.columns)));
     let mut source = aliased(rows, name.name.clone(), alias)?;
     let relation = &mut source.scope.relations[0];
+    relation.is_catalog_table =
+        table_oid.is_some() && aurora_sql_system::is_catalog_table(&name.schema, &name.name);
     (relation.table, relation.origin) = (table, alias.is_none().then_some(name));
     (relation.unlisted, relation.own_row) = (Vec::from_iter(table_oid), own_row);
     Ok(source)
@@ -543,9 +545,9 @@ impl Binder<'_> {
             }
             let slots = match function.columns {
                 [] => vec![add_column(self, &only_name, resolved.result)],
-                named => named
-                    .iter()
-                    .map(|(name, ty)| add_column(self, name, *ty))
+                _ => resolved
+                    .columns()
+                    .map(|(name, ty)| add_column(self, name, ty))
                     .collect(),
             };
             let (function, arguments) = self.configured_call(&resolved, arguments)?;

@@ -161,10 +161,6 @@ impl Binder<'_> {
         {
             return Ok(value);
         }
-        let arguments = match (name, &arguments[..]) {
-            ("_pg_expandarray", [vector]) => vec![self.vector_as_array(vector.clone())?],
-            _ => arguments,
-        };
         let resolved = resolve(name, &arguments)?;
         match resolved.function.body {
             Body::Aggregate(_) => self.aggregate(call, arguments),
@@ -511,8 +507,8 @@ impl Binder<'_> {
             .collect();
         let fields = slots
             .iter()
-            .zip(function.columns)
-            .map(|(slot, (_, ty))| Expr::slot(*slot, *ty))
+            .zip(resolved.columns())
+            .map(|(slot, (_, ty))| Expr::slot(*slot, ty))
             .collect();
         Ok(Expr::new(ExprKind::Record(names, fields), Type::Record))
     }

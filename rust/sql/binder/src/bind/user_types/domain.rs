@@ -145,6 +145,7 @@ impl Binder<'_> {
             ..value.shape
         };
         if (shape.domain.is_some() || declared.is_constrained())
+            && !declared.is_standard_domain()
             && !self.is_statement
             && !value.slots().is_empty()
         {

@@ -297,13 +297,11 @@ pub(crate) fn check_constraints(env: &mut Env<'_, '_>) -> Result<()> {
 /// Adds the rows that actions have changed to the statistics.
 pub(super) fn count_actions(txn: &mut Txn, settings: &Settings) {
     txn.take_action_counts(|table, is_delete, rows| {
-        if let Some(counters) = settings.counters() {
-            let event = if is_delete {
-                Event::Delete
-            } else {
-                Event::Update
-            };
-            counters.add(Counted::Table(table), &[(event, rows)]);
-        }
+        let event = if is_delete {
+            Event::Delete
+        } else {
+            Event::Update
+        };
+        settings.count_all(Counted::Table(table), &[(event, rows)]);
     });
 }

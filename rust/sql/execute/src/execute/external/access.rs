@@ -5,7 +5,7 @@ use aurora_sql_catalog::EVERYONE;
 use aurora_sql_catalog::error::no_column_in;
 use aurora_sql_syntax::error::undefined_object;
 use aurora_sql_syntax::{Privileges, Securable};
-use aurora_sql_system::{Directory, Rows, select};
+use aurora_sql_system::{Directory, Rows, is_system_column, select};
 
 use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::object_names::{convert, name_of};
@@ -70,10 +70,12 @@ fn on_column(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let Some(table) = d.relation(oid(&table)) else {
         return Ok(Datum::Null);
     };
+    let is_own = table.attributes.iter().any(|of| of.name == text(&column));
     match column {
-        Datum::Text(_) if table.attributes.iter().all(|of| of.name != text(&column)) => {
-            Err(no_column_in(&table.name.name, text(&column)))
+        _ if !is_own && matches!(table.letter(), "r" | "m" | "S") && is_system_column(&column) => {
+            on_columns(env, &others, &|_| false)
         }
+        Datum::Text(_) if !is_own => Err(no_column_in(&table.name.name, text(&column))),
         Datum::Int(_) if table.attribute(integer(&column) as usize).is_none() => Ok(Datum::Null),
         _ => {
             let name = table

@@ -20,13 +20,15 @@ pub(super) const SETS: &[(&str, Set)] = &[
     }),
 ];
 
-struct Identified {
-    kind: String,
+pub(super) struct Identified {
+    pub kind: String,
+    /// The parts of its name without quotes, as `pg_get_object_address` takes them.
+    pub names: Vec<String>,
     schema: Option<String>,
     /// Set if it identifies the object within its schema.
     name: Option<String>,
     /// Its name for programs, which does not depend on the search path.
-    identity: String,
+    pub identity: String,
     /// Its name for people.
     description: String,
 }
@@ -43,15 +45,19 @@ fn row_of<const N: usize>(
         .find(|row| row[0] == *key)
 }
 
-fn identify(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Option<Identified>> {
+pub(super) fn identify(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Option<Identified>> {
     let (d, object) = (env.directory()?, &a[1]);
     let Some(class) = d.relation(oid(&a[0])).map(|of| of.name.name.as_str()) else {
         return Ok(None);
     };
+    if let Some(kind) = PARTS.iter().find(|of| of.class == class) {
+        return Ok(part(&d, kind, object));
+    }
     let global = |kind: &str, column: &str| {
         let [_, name] = row_of(&d, class, ["oid", column], object)?;
         Some(Identified {
             kind: kind.to_owned(),
+            names: vec![text(&name).to_owned()],
             schema: None,
             name: Some(quoted(text(&name))),
             identity: quoted(text(&name)),
@@ -60,7 +66,6 @@ fn identify(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Option<Identified>> {
     };
     let (kind, columns, ty) = match class {
         "pg_class" => return Ok(relation(&d, oid(object), integer(&a[2]))),
-        "pg_constraint" | "pg_rewrite" | "pg_attrdef" => return Ok(part(&d, class, object)),
         "pg_namespace" => return Ok(global("schema", "nspname")),
         "pg_database" => return Ok(global("database", "datname")),
         "pg_authid" => return Ok(global("role", "rolname")),
@@ -106,12 +111,16 @@ fn identify(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Option<Identified>> {
     let Some(shown) = name_of(env, oid(object), ty)? else {
         return Ok(None);
     };
-    let (schema, name) = match row_of(&d, class, columns, object) {
-        Some([_, schema, name]) => (d.schema_name(&schema), Some(quoted(text(&name)))),
-        None => (
-            super::procedures::find(object).and_then(|of| of.schema(&d)),
-            None,
-        ),
+    let (schema, name, own) = match row_of(&d, class, columns, object) {
+        Some([_, schema, name]) => {
+            let own = text(&name).to_owned();
+            (d.schema_name(&schema), Some(quoted(&own)), own)
+        }
+        None => {
+            let built_in = super::procedures::find(object);
+            let own = built_in.map_or("", |of| of.name).to_owned();
+            (built_in.and_then(|of| of.schema(&d)), None, own)
+        }
     };
     let prefix = format!("{}.", quoted(schema.unwrap_or_default()));
     // A type that the standard names, such as `integer`, has no schema.
@@ -120,6 +129,7 @@ fn identify(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Option<Identified>> {
             .is_some_and(|of| of.scalar().to_string() != quoted(of.scalar().name()));
     Ok(Some(Identified {
         kind: kind.to_owned(),
+        names: vec![schema.unwrap_or_default().to_owned(), own],
         schema: schema.map(quoted),
         name,
         description: format!("{kind} {shown}"),
@@ -144,6 +154,7 @@ fn relation(d: &Directory, oid: u32, column: i64) -> Option<Identified> {
     let (schema, name) = (quoted(&of.name.schema), quoted(&of.name.name));
     let whole = Identified {
         kind: kind.to_owned(),
+        names: vec![of.name.schema.clone(), of.name.name.clone()],
         identity: format!("{schema}.{name}"),
         description: format!("{kind} {}", d.relation_text(oid)),
         schema: Some(schema),
@@ -155,28 +166,39 @@ fn relation(d: &Directory, oid: u32, column: i64) -> Option<Identified> {
     let column = &of.attribute(column.try_into().ok()?)?.name;
     Some(Identified {
         kind: format!("{kind} column"),
+        names: [&whole.names[..], std::slice::from_ref(column)].concat(),
         identity: format!("{}.{}", whole.identity, quoted(column)),
         description: format!("column {column} of {}", whole.description),
         ..whole
     })
 }
 
-/// A constraint, a default, or the rule of a view.
-fn part(d: &Directory, class: &str, object: &Datum) -> Option<Identified> {
-    let (kind, word, columns) = match class {
-        "pg_constraint" => (
-            "table constraint",
-            "constraint",
-            ["oid", "conrelid", "conname"],
-        ),
-        "pg_rewrite" => ("rule", "rule", ["oid", "ev_class", "rulename"]),
-        _ => (
-            "default value",
-            "default value",
-            ["oid", "adrelid", "adnum"],
-        ),
+/// A kind of object that belongs to a relation.
+pub(super) struct Part {
+    pub class: &'static str,
+    pub kind: &'static str,
+    /// The columns of `class` with its OID, its relation, and its name or the number of its column.
+    pub columns: [&'static str; 3],
+}
+
+#[rustfmt::skip]
+pub(super) const PARTS: [Part; 5] = [
+    Part { class: "pg_constraint", kind: "table constraint", columns: ["oid", "conrelid", "conname"] },
+    Part { class: "pg_rewrite", kind: "rule", columns: ["oid", "ev_class", "rulename"] },
+    Part { class: "pg_attrdef", kind: "default value", columns: ["oid", "adrelid", "adnum"] },
+    Part { class: "pg_trigger", kind: "trigger", columns: ["oid", "tgrelid", "tgname"] },
+    Part { class: "pg_policy", kind: "policy", columns: ["oid", "polrelid", "polname"] },
+];
+
+fn part(d: &Directory, of: &Part, object: &Datum) -> Option<Identified> {
+    let (class, kind, word) = (of.class, of.kind, of.kind.trim_start_matches("table "));
+    // The OID of a policy leads to no family.
+    let all = || {
+        select(d, class, of.columns)
+            .into_iter()
+            .find(|row| row[0] == *object)
     };
-    let [_, owner, own] = row_of(d, class, columns, object)?;
+    let [_, owner, own] = row_of(d, class, of.columns, object).or_else(all)?;
     let owner = relation(d, oid(&owner), integer(&own))?;
     let (exact, plain) = match text(&own) {
         "" => ("for".to_owned(), "for".to_owned()),
@@ -184,6 +206,9 @@ fn part(d: &Directory, class: &str, object: &Datum) -> Option<Identified> {
     };
     Some(Identified {
         kind: kind.to_owned(),
+        names: (owner.names.into_iter())
+            .chain(Some(text(&own).to_owned()).filter(|name| !name.is_empty()))
+            .collect(),
         schema: owner.schema.filter(|_| class == "pg_constraint"),
         name: None,
         identity: format!("{exact} {}", owner.identity),

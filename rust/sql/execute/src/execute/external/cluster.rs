@@ -49,14 +49,6 @@ pub(super) const SETS: &[(&str, Set)] = &[
         let snapshots = ask(env, admin::Snapshots {})?.into_iter();
         Ok(snapshots.map(|of| vec![Datum::text(of.name), lsn(of.lsn), Datum::TimestampTz(of.time_us), Datum::TimestampTz(of.created_us)]).collect())
     }),
-    ("aurora_replica_status() server_id:text role:text promotion_tier:int4 instance_class:text current_read_lsn:int8 \
-      replica_lag_in_msec:float8 replica_lag_in_lsns:int8 connections:int8 volatile", |env, _| {
-        let instances = ask(env, admin::Status {})?.instances.into_iter();
-        Ok(instances.map(|of| vec![
-            Datum::text(of.name), Datum::text(of.role), Datum::Int(of.tier.into()), Datum::text(of.class), lsn(of.readable),
-            Datum::Float8(of.lag_ms), Datum::Int(of.lag_lsns.cast_signed()), Datum::Int(of.connections as i64),
-        ]).collect())
-    }),
 ];
 
 /// The point in time that a text names: a snapshot if there is one with this name, an LSN, or a time that begins with its year.
@@ -87,7 +79,7 @@ fn check_control(env: &Env<'_, '_>, function: &str) -> Result<()> {
     env.check_read_write(function)
 }
 
-fn lsn(lsn: Lsn) -> Datum {
+pub(super) fn lsn(lsn: Lsn) -> Datum {
     Datum::Int(lsn.0.cast_signed())
 }
 

@@ -1,13 +1,15 @@
 //! Sizes, default privileges, and the functions on objects that cannot exist here. In their bodies, `a` holds the arguments.
 
 use aurora_datum::{
-    Array, Body, Context, Datum, Error, Result, SqlState, Type, cast, resolve_operator,
+    Array, Body, Context, Datum, Error, Extension, Result, SqlState, Type, cast, resolve_operator,
 };
 use aurora_engine::{Table, TableSize};
 use aurora_sql_catalog::{Catalog, FullName, missing};
+use aurora_sql_syntax::ObjectKind;
 use aurora_sql_syntax::error::{fail, undefined_object};
-use aurora_sql_syntax::{ObjectKind, RESERVED};
-use aurora_sql_system::{DEFAULT_TABLESPACE, Directory, Relation, RelationKind, select};
+use aurora_sql_system::{
+    DEFAULT_TABLESPACE, Directory, Relation, RelationKind, keyword_rows, select,
+};
 
 use super::call::{Scalar, Set, oid, text};
 use crate::execute::env::Env;
@@ -40,9 +42,12 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
 
 #[rustfmt::skip]
 pub(super) const SETS: &[(&str, Set)] = &[
-    ("_pg_expandarray(T[]) x:T n:int4 stable for int2 int4 int8 oid text", numbered_items),
-    ("pg_get_keywords() word:text catcode:text catdesc:text stable", |_, _| {
-        Ok(RESERVED.iter().map(|word| [*word, "R", "reserved"].map(Datum::text).into()).collect())
+    ("_pg_expandarray(anyarray) x:unknown n:int4 stable", numbered_items),
+    ("pg_get_keywords() word:text catcode:\"char\" barelabel:bool catdesc:text baredesc:text stable", |_, _| Ok(keyword_rows())),
+    // An extension has only one version.
+    ("pg_extension_update_paths(name) source:text target:text path:text stable", |_, a| match Extension::named(text(&a[0])) {
+        Some(_) => Ok(Vec::new()),
+        None => fail(SqlState::FEATURE_NOT_SUPPORTED, format!("extension \"{}\" is not available", text(&a[0]))),
     }),
     ("pg_tablespace_databases(oid) oid stable", |env, a| {
         let objects = env.objects()?;
@@ -66,9 +71,14 @@ fn items(array: &Datum) -> &[Datum] {
 
 /// Each item of an array with its number, counted from 1.
 fn numbered_items(_: &mut Env<'_, '_>, a: &[Datum]) -> Result<Vec<Vec<Datum>>> {
-    let numbered = items(&a[0]).iter().zip(1..);
+    let values = match &a[0] {
+        // It takes one subscript, which finds nothing in an array of several dimensions.
+        Datum::Array(array) if array.bounds().len() > 1 => vec![Datum::Null; array.bounds()[0].1],
+        array => items(array).to_vec(),
+    };
+    let numbered = values.into_iter().zip(1..);
     Ok(numbered
-        .map(|(item, n)| vec![item.clone(), Datum::Int(n)])
+        .map(|(item, n)| vec![item, Datum::Int(n)])
         .collect())
 }
 

@@ -5,10 +5,11 @@
 //! | `call` | what the functions share |
 //! | `procedures` | names and definitions of functions |
 //! | `reflection` | names and definitions of objects |
-//! | `object_names`, `addresses` | `regclass` and its relatives, and the objects that `pg_depend` names |
+//! | `object_names`, `addresses`, `named_addresses` | `regclass` and its relatives, and the objects that `pg_depend` names |
 //! | `properties` | the properties of relations, indexes and types |
 //! | `monitoring` | locks, counters, replicas and addresses |
 //! | `statistics` | single values about tables, databases and connections |
+//! | `views` | the functions behind the catalog's views |
 //! | `relations` | the rows of the catalog's relations |
 //! | `introspection` | sizes, default privileges, and the objects that cannot exist here |
 //! | `privileges`, `access` | what a role may do |
@@ -21,7 +22,8 @@
 //! | `text_search` | configurations, dictionaries and `ts_stat` |
 //! | `relevance` | the value of `MATCH ... AGAINST` |
 //! | `user_variables` | MySQL's `@name`, where it changes within a statement |
-//! | `cluster` | replicas, snapshots, backtrack and failover |
+//! | `cluster` | snapshots, backtrack and failover |
+//! | `topology` | the instances, and which of them is the writer |
 
 mod access;
 mod addresses;
@@ -31,6 +33,7 @@ mod cursors;
 mod introspection;
 mod monitoring;
 mod mysql;
+mod named_addresses;
 mod object_names;
 mod partitions;
 mod privileges;
@@ -43,8 +46,10 @@ mod sequences;
 mod session;
 mod statistics;
 mod text_search;
+mod topology;
 mod transactions;
 mod user_variables;
+mod views;
 
 use std::sync::LazyLock;
 
@@ -58,7 +63,7 @@ pub(super) use relations::look_up;
 use super::env::{Env, internal};
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 21] = [
+const SCALARS: [&[(&str, Scalar)]; 22] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     partitions::FUNCTIONS,
@@ -80,11 +85,16 @@ const SCALARS: [&[(&str, Scalar)]; 21] = [
     access::INQUIRIES,
     access::FUNCTIONS,
     monitoring::FUNCTIONS,
+    topology::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 9] = [
+const SETS: [&[(&str, Set)]; 13] = [
     access::SETS,
     statistics::SETS,
     addresses::SETS,
+    named_addresses::SETS,
+    topology::SETS,
+    views::SETS,
+    views::VIEWS,
     partitions::SETS,
     introspection::SETS,
     session::SETS,

@@ -1,5 +1,6 @@
 //! What an operator asks about the instance: locks, counters, replicas and addresses.
 
+use std::iter::repeat_n;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use aurora_session::admin;
 use aurora_sql_catalog::Catalog;
 use aurora_sql_catalog::error::{OrSql, unless_unreadable};
 use aurora_sql_system::client::{Activity, Counted, Event, StatementKey, is_standby, lock_key};
-use aurora_sql_system::{Directory, Locks, RelationKind, Rows};
+use aurora_sql_system::{Directory, Locks, RESET_TARGETS, RelationKind, Rows};
 use rustc_hash::FxHashSet;
 
 use super::call::{Scalar, integer, oid, text};
@@ -29,11 +30,22 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         let blockers: Vec<Datum> = waits.blockers(integer(&a[0]) as i32).map(|pid| Datum::Int(pid.into())).collect();
         Ok(Array::new(blockers).into())
     }),
+    ("pg_isolation_test_session_is_blocked(int4, int4[]) bool volatile", |env, a| {
+        let Datum::Array(among) = &a[1] else { return Ok(Datum::Null) };
+        let waits = waits(env)?;
+        let is_blocked = waits.blockers(integer(&a[0]) as i32).any(|pid| among.items().contains(&Datum::Int(pid.into())));
+        Ok(Datum::Bool(is_blocked))
+    }),
     // No transaction waits for a snapshot, and no statistics are buffered or cached.
     ("pg_safe_snapshot_blocking_pids(int4) int4[] volatile", |_, _| Ok(Array::new(Vec::new()).into())),
     ("pg_stat_clear_snapshot pg_stat_force_next_flush() text volatile", |_, _| Ok(Datum::text(""))),
     ("pg_stat_reset() text volatile", |env, _| reset(env, None)),
     ("pg_stat_reset_single_table_counters(oid) text volatile", |env, a| reset(env, Some(oid(&a[0])))),
+    ("pg_stat_reset_shared(text) text volatile", reset_shared),
+    // The views of these have no rows.
+    ("pg_stat_reset_single_function_counters(oid) text volatile", |env, _| reset_nothing(env)),
+    ("pg_stat_reset_subscription_stats(oid) text volatile nulls", |env, _| reset_nothing(env)),
+    ("pg_stat_reset_slru pg_stat_reset_replication_slot(text) text volatile nulls", |env, _| reset_nothing(env)),
     ("aurora_stat_statements_reset(oid?, oid?, int8?) text volatile", reset_statements),
     ("current_query() text volatile", |env, _| env.run.settings.activity().and_then(Activity::whole_query).map(Datum::text).ok_or_else(|| {
         Error::unsupported("current_query() without a server, or in a statement of more than 1,020 bytes,")
@@ -56,13 +68,24 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         None | Some("stderr" | "csvlog" | "jsonlog") => Ok(Datum::Null),
         Some(other) => Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, format!("log format \"{other}\" is not supported")).with_hint("use stderr, csvlog or jsonlog")),
     }),
+    ("pg_rotate_logfile() bool volatile", |env, _| {
+        env.require_superuser("function pg_rotate_logfile")?;
+        env.run.settings.notify("WARNING", SqlState("01000"), "rotation not possible because log collection not active");
+        Ok(Datum::Bool(false))
+    }),
+    // There is no configuration file, so no setting is out of date.
+    ("pg_reload_conf() bool volatile", |env, _| env.require_superuser("function pg_reload_conf").map(|()| Datum::Bool(true))),
     ("pg_last_wal_replay_lsn pg_last_wal_receive_lsn() pg_lsn volatile", |env, _| if is_replica(env)? { newest_lsn(env) } else { Ok(Datum::Null) }),
 ];
 
 /// The host of an address as a value of `inet`.
 fn inet(address: SocketAddr) -> Datum {
-    let text = address.ip().to_canonical().to_string();
-    Datum::parse(&Context::default(), &text, INET.ty()).unwrap_or_default()
+    inet_of(&Datum::text(address.ip().to_canonical().to_string()))
+}
+
+/// The same for the text of a host, or null.
+pub(super) fn inet_of(host: &Datum) -> Datum {
+    Datum::parse(&Context::default(), text(host), INET.ty()).unwrap_or_default()
 }
 
 fn of_connection(env: &Env<'_, '_>, read: fn(&Activity) -> Option<Datum>) -> Datum {
@@ -70,10 +93,11 @@ fn of_connection(env: &Env<'_, '_>, read: fn(&Activity) -> Option<Datum>) -> Dat
     activity.and_then(read).unwrap_or_default()
 }
 
-fn is_replica(env: &Env<'_, '_>) -> Result<bool> {
-    Ok(is_standby(
-        env.run.transaction()?.database().cluster().or_sql()?,
-    ))
+/// Whether the statement runs on an instance that only reads.
+pub(super) fn is_replica(env: &Env<'_, '_>) -> Result<bool> {
+    let txn = env.run.transaction()?;
+    let cluster = txn.database().cluster().or_sql()?;
+    Ok(is_standby(cluster) || cluster.member().is_none() && !txn.instance(cluster).is_writer())
 }
 
 fn check_replica(env: &Env<'_, '_>) -> Result<()> {
@@ -153,7 +177,7 @@ pub(super) fn live_rows(env: &Env<'_, '_>, table: &Table) -> Result<Option<u64>>
 /// The blocks that the `ctid`s of a table's rows spanned at its last ANALYZE. Very sparse keys do not count, because a tool
 /// would read thousands of empty ranges.
 fn blocks_of(table: &Table, rows: i64) -> i64 {
-    const SPARSE_BLOCKS: i64 = 1 << 16;
+    const SPARSE_BLOCKS: i64 = 1 << 17;
     const SPARSE_FACTOR: i64 = 16;
     let filled = rows / ROWS_PER_BLOCK + 1;
     let key = table
@@ -214,13 +238,13 @@ pub(super) fn replica_rows(env: &Env<'_, '_>) -> Result<Rows> {
     for of in ask(env, admin::Status {})?.instances {
         if of.role != "writer" {
             let lag = format!("{:.3} milliseconds", of.lag_ms);
-            rows.push(vec![
-                Datum::text(of.name),
-                Datum::text("streaming"),
-                Datum::custom(LogPosition(of.readable.0)),
-                Datum::parse(&Context::default(), &lag, Type::Interval)?,
-                Datum::text("async"),
-            ]);
+            let lag = Datum::parse(&Context::default(), &lag, Type::Interval)?;
+            // A replica stores nothing, so what it has applied stands for all stages.
+            let mut row = vec![Datum::text(of.name), Datum::text("streaming")];
+            row.extend(repeat_n(Datum::custom(LogPosition(of.readable.0)), 4));
+            row.extend(repeat_n(lag, 3));
+            row.extend([Datum::Int(0), Datum::text("async")]);
+            rows.push(row);
         }
     }
     Ok(rows)
@@ -253,6 +277,12 @@ fn reset(env: &mut Env<'_, '_>, relation: Option<u32>) -> Result<Datum> {
         gone.extend(directory.counted(oid));
     } else {
         gone.insert(Counted::database(directory.database()));
+        for connection in env.run.settings.connections() {
+            let mut progress = connection.progress.lock();
+            if progress.database == directory.database() {
+                progress.reset_times();
+            }
+        }
         gone.extend(
             directory
                 .relations()
@@ -266,6 +296,27 @@ fn reset(env: &mut Env<'_, '_>, relation: Option<u32>) -> Result<Datum> {
             Event::ResetTime,
             env.run.context.statement_us.cast_unsigned(),
         );
+    }
+    Ok(Datum::text(""))
+}
+
+fn reset_nothing(env: &Env<'_, '_>) -> Result<Datum> {
+    env.require_superuser("resetting statistics")?;
+    Ok(Datum::text(""))
+}
+
+fn reset_shared(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    env.require_superuser("resetting statistics")?;
+    let name = text(&a[0]);
+    let Some(target) = RESET_TARGETS.into_iter().find(|known| *known == name) else {
+        let message = format!("unrecognized reset target: \"{name}\"");
+        return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
+            .with_hint(format!("use {}", RESET_TARGETS.join(" or "))));
+    };
+    if let Some(counters) = env.run.settings.counters() {
+        let now_us = env.run.context.statement_us.cast_unsigned();
+        counters.retain(&|of| *of != Counted::Shared(target));
+        counters.set(Counted::Shared(target), Event::ResetTime, now_us);
     }
     Ok(Datum::text(""))
 }

@@ -19,7 +19,7 @@ use crate::execute::host::Timed;
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("current_user current_role user() name stable", |env, _| Ok(Datum::text(env.run.settings.identity.current_user()))),
-    ("session_user() name stable", |env, _| Ok(Datum::text(env.run.settings.identity.session_user()))),
+    ("session_user getpgusername() name stable", |env, _| Ok(Datum::text(env.run.settings.identity.session_user()))),
     ("has_table_privilege(T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Table, a)),
     ("has_table_privilege(name, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Table, a)),
     ("has_table_privilege(oid, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Table, a)),

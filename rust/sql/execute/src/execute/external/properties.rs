@@ -4,7 +4,7 @@ use aurora_datum::index::METHODS;
 use aurora_datum::{Datum, Modifier, Result, SqlState, Type, Vector};
 use aurora_sql_syntax::error::fail;
 use aurora_sql_system::{
-    DEFAULT_TABLESPACE, Relation, RelationKind, digits, interval_type, lengths,
+    DEFAULT_TABLESPACE, Relation, RelationKind, digits, interval_type, lengths, select,
 };
 
 use super::call::{Scalar, integer, oid, optional, text};
@@ -51,6 +51,13 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("gin_clean_pending_list(regclass) int8 volatile", |env, a| pending_entries(env, &a[0], "gin")),
     ("brin_summarize_new_values(regclass) int4 volatile", |env, a| pending_entries(env, &a[0], "brin")),
     ("brin_summarize_range(regclass, int8) int4 volatile", |env, a| pending_entries(env, &a[0], "brin")),
+    ("brin_desummarize_range(regclass, int8) text volatile", |env, a| pending_entries(env, &a[0], "brin").map(|_| Datum::text(""))),
+    ("_pg_index_position(oid, int2) int4 stable", |env, a| of_relation(env, a, &|of| {
+        let position = of.as_index().and_then(|index| index.columns().position(|number| number as i64 == integer(&a[1])));
+        position.map_or(Datum::Null, |at| Datum::Int(at as i64 + 1))
+    })),
+    ("pg_collation_actual_version(oid) text volatile", |env, a| version_in(env, a, ["pg_collation", "collversion"], "collation")),
+    ("pg_database_collation_actual_version(oid) text volatile", |env, a| version_in(env, a, ["pg_database", "datcollversion"], "database")),
     ("pg_index_has_property(regclass, text) bool stable", |env, a| of_relation(env, a, &|of| match &of.kind {
         RelationKind::Index(index) => property(&a[1], &[
             ("clusterable", matches!(index.method.as_str(), "btree" | "gist")), ("index_scan", !matches!(index.method.as_str(), "gin" | "brin")),
@@ -150,5 +157,22 @@ fn pending_entries(env: &mut Env<'_, '_>, index: &Datum, method: &str) -> Result
                 format!("\"{name}\" is not a {} index", method.to_uppercase()),
             )
         }
+    }
+}
+
+/// The order of a collation never changes, so its version is always the one that the catalog has.
+fn version_in(
+    env: &mut Env<'_, '_>,
+    a: &[Datum],
+    [relation, column]: [&str; 2],
+    kind: &str,
+) -> Result<Datum> {
+    let rows = select(&*env.directory()?, relation, ["oid", column]);
+    match rows.into_iter().find(|row| oid(&row[0]) == oid(&a[0])) {
+        Some([_, version]) => Ok(version),
+        None => fail(
+            SqlState::UNDEFINED_OBJECT,
+            format!("{kind} with OID {} does not exist", oid(&a[0])),
+        ),
     }
 }

@@ -15,6 +15,11 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("current_schema() name stable", |env, _| Ok(optional(env.objects()?.schemas(&env.run.settings.path, false).into_iter().next()))),
     ("pg_get_statisticsobjdef(oid) text stable", |env, a| env.directory().map(|d| optional(d.statistics_object(oid(&a[0])).map(|of| of.definition(&d))))),
     ("pg_get_statisticsobjdef_columns(oid) text stable", |env, a| env.directory().map(|d| optional(d.statistics_object(oid(&a[0])).map(|of| of.parts(&d))))),
+    ("pg_get_statisticsobjdef_expressions(oid) text[] stable", |env, a| {
+        let d = env.directory()?;
+        let texts = d.statistics_object(oid(&a[0])).map(|of| Vec::from_iter(of.shown_expressions(&d).map(Datum::text)));
+        Ok(texts.filter(|all| !all.is_empty()).map_or(Datum::Null, |all| Array::new(all).into()))
+    }),
     ("pg_statistics_obj_is_visible(oid) bool stable", |env, a| env.directory().map(|d| d.statistics_object(oid(&a[0])).map_or(Datum::Null, |of| Datum::Bool(of.is_visible(&d))))),
     ("pg_my_temp_schema() oid stable", |env, _| Ok(Datum::Int(env.run.settings.path.temporary.as_ref().map_or(0, |own| own.oid).into()))),
     ("pg_is_other_temp_schema(oid) bool stable", |env, a| {
@@ -132,12 +137,20 @@ pub(super) fn type_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
         }
         (found, _) => Ok(found),
     };
+    let element = name.trim_end_matches("[]");
+    let parts = parts_of(element);
+    // Other statements take `aclitem` for `text`.
+    if let Ok(parts) = &parts
+        && parts.last().is_some_and(|last| last == "aclitem")
+        && let Some(oid) = aurora_sql_system::valueless_type_oid(parts, element != name)
+    {
+        return Ok(oid);
+    }
     let error = match parse_type(name).and_then(|written| type_of(&written, &defined)) {
         Ok((ty, _)) => return Ok(ty.oid()),
         Err(error) => error,
     };
-    let element = name.trim_end_matches("[]");
-    match parts_of(element) {
+    match parts {
         Ok(parts) => env
             .directory()?
             .find_listed_type(&parts, element != name)?

@@ -74,6 +74,13 @@ pub(in crate::execute) fn look_up<'p>(
     Ok(Box::new(found.map(move |at| Ok(kept.rows[at].clone()))))
 }
 
+/// All rows of a relation of `pg_catalog`.
+pub(super) fn named(env: &mut Env<'_, '_>, name: &str) -> Result<Arc<Kept>> {
+    let function = aurora_sql_system::relation(aurora_sql_catalog::PG_CATALOG, name);
+    let number = function.and_then(aurora_sql_system::relation_number);
+    kept(env, number.ok_or_else(|| internal("a view is missing"))?)
+}
+
 /// A subquery may read a relation once for each row.
 fn kept(env: &mut Env<'_, '_>, number: usize) -> Result<Arc<Kept>> {
     if let Some(kept) = env.caches.catalog.relations.get(&number) {

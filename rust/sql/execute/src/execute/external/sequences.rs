@@ -35,19 +35,23 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ),
 ];
 
-/// A query of a sequence calls it.
-pub(super) const SETS: &[(&str, Set)] = &[(
-    "aurora_sequence_state(text) last_value:int8 log_cnt:int8 is_called:bool volatile",
-    |env, a| {
+#[rustfmt::skip]
+pub(super) const SETS: &[(&str, Set)] = &[
+    // A query of a sequence calls it.
+    ("aurora_sequence_state(text) last_value:int8 log_cnt:int8 is_called:bool volatile", |env, a| {
         let (sequence, table) = find(env, &a[0], Privileges::SELECT)?;
         let (last, is_called) = state(env, sequence, &table)?;
-        Ok(vec![vec![
-            Datum::Int(last),
-            Datum::Int(0),
-            Datum::Bool(is_called),
-        ]])
-    },
-)];
+        Ok(vec![vec![Datum::Int(last), Datum::Int(0), Datum::Bool(is_called)]])
+    }),
+    ("pg_sequence_parameters(oid) start_value:int8 minimum_value:int8 maximum_value:int8 increment:int8 cycle_option:bool \
+      cache_size:int8 data_type:oid stable", |env, a| {
+        let of = counter_of(oid(&a[0]), &*env.objects()?, || env.directory())?.sequence;
+        env.require_on_sequence(oid(&a[0]), Privileges::USAGE | Privileges::SELECT | Privileges::UPDATE)?;
+        let mut row = Vec::from([of.start, of.min, of.max, of.increment].map(Datum::Int));
+        row.extend([Datum::Bool(of.cycles), Datum::Int(of.cache), Datum::Int(of.ty().oid().into())]);
+        Ok(vec![row])
+    }),
+];
 
 /// `last_value` and `is_called`.
 fn state(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<(i64, bool)> {

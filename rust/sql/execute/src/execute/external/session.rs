@@ -7,17 +7,16 @@ use aurora_datum::{Body, Datum, Result, SqlState, Type, resolve_operator};
 use aurora_engine::LockMode::{self, Exclusive, Share};
 use aurora_engine::LockWaitPolicy::{self, NoWait, Wait};
 use aurora_session::{Awaited, Engine, Waiter, Waiting};
-use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::predefined::READ_ALL_SETTINGS;
 use aurora_sql_syntax::error::fail;
 use aurora_sql_system::client::{
-    Activity, Assignment, ChannelRequest, Export, Notification, SessionState, Signal, is_standby,
-    lock_name,
+    Activity, Assignment, ChannelRequest, Export, Notification, SessionState, Signal, lock_name,
 };
 use aurora_sql_system::setting_rows;
 use aurora_sql_system::settings::{IDENTITY, Settings};
 
 use super::call::{Scalar, Set, flag, integer, text};
+use super::monitoring::is_replica;
 use crate::execute::env::Env;
 
 // There is no type `void`, so the functions that have it in PostgreSQL give an empty text.
@@ -65,7 +64,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
 
 #[rustfmt::skip]
 pub(super) const SETS: &[(&str, Set)] = &[
-    ("pg_listening_channels() pg_listening_channels:text stable", |env, _| {
+    ("pg_listening_channels() text stable", |env, _| {
         let channels = env.run.settings.session.iter().flat_map(|of| of.channels.lock().clone());
         Ok(channels.map(|name| vec![Datum::text(name)]).collect())
     }),
@@ -131,7 +130,7 @@ fn is_in_recovery(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
     let db = env.catalog()?.db;
     let follows = || db.step(env.waiter, Engine::is_read_only_cluster);
     Ok(Datum::Bool(
-        is_standby(db.cluster().or_sql()?) || env.waiter.finish(follows())?,
+        is_replica(env)? || env.waiter.finish(follows())?,
     ))
 }
 

@@ -1,19 +1,37 @@
 //! The functions that give one column of a view of statistics. In their bodies, `a` holds the arguments.
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Datum, Result, SqlState};
+use aurora_sql_syntax::error::fail;
 use aurora_sql_system::client::{Counted, Event, Totals};
+use aurora_sql_system::settings::Settings;
+use aurora_sql_system::{columns_of, select};
 
-use super::call::{Scalar, Set, integer, oid};
-use super::monitoring::{live_rows, waits};
+use super::call::{Scalar, Set, integer, oid, text};
+use super::monitoring::{inet_of, live_rows, waits};
 use crate::execute::env::Env;
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
-    ("pg_stat_get_numscans(oid) int8 stable", |env, a| count(env, a, Event::Scan, |_| true)),
-    ("pg_stat_get_tuples_returned(oid) int8 stable", |env, a| count(env, a, Event::Read, |_| true)),
-    ("pg_stat_get_tuples_fetched(oid) int8 stable", |env, a| count(env, a, Event::Read, |of| matches!(of, Counted::Index(..)))),
-    // Pages are not counted for each object.
-    ("pg_stat_get_blocks_fetched pg_stat_get_blocks_hit pg_stat_get_db_blocks_fetched pg_stat_get_db_blocks_hit(oid) int8 stable", |_, _| Ok(Datum::Null)),
+    ("pg_stat_get_numscans(oid) int8 stable", |env, a| count(env, a, Settings::totals, |all, of| all.get(of, Event::Scan))),
+    ("pg_stat_get_tuples_returned(oid) int8 stable", |env, a| count(env, a, Settings::totals, |all, of| all.get(of, Event::Read))),
+    ("pg_stat_get_tuples_fetched(oid) int8 stable", |env, a| count(env, a, Settings::totals, fetched_rows)),
+    ("pg_stat_get_blocks_fetched(oid) int8 stable", |env, a| count(env, a, Settings::totals, all_pages)),
+    ("pg_stat_get_blocks_hit(oid) int8 stable", |env, a| count(env, a, Settings::totals, |all, of| all.pages(of, Event::PageHit))),
+    ("pg_stat_get_xact_numscans(oid) int8 volatile", |env, a| pending(env, a, |all, of| all.get(of, Event::Scan))),
+    ("pg_stat_get_xact_tuples_returned(oid) int8 volatile", |env, a| pending(env, a, |all, of| all.get(of, Event::Read))),
+    ("pg_stat_get_xact_tuples_fetched(oid) int8 volatile", |env, a| pending(env, a, fetched_rows)),
+    ("pg_stat_get_xact_tuples_inserted(oid) int8 volatile", |env, a| pending(env, a, |all, of| all.get(of, Event::Insert))),
+    ("pg_stat_get_xact_tuples_updated(oid) int8 volatile", |env, a| pending(env, a, |all, of| all.get(of, Event::Update))),
+    ("pg_stat_get_xact_tuples_deleted(oid) int8 volatile", |env, a| pending(env, a, |all, of| all.get(of, Event::Delete))),
+    ("pg_stat_get_xact_blocks_fetched(oid) int8 volatile", |env, a| pending(env, a, all_pages)),
+    ("pg_stat_get_xact_blocks_hit(oid) int8 volatile", |env, a| pending(env, a, |all, of| all.pages(of, Event::PageHit))),
+    ("pg_stat_get_xact_tuples_hot_updated(oid) int8 volatile", |env, a| of_row(env, a, "pg_stat_xact_all_tables", "n_tup_hot_upd")),
+    // Calls are not counted, as in PostgreSQL without `track_functions`, and no statistics are cached.
+    ("pg_stat_get_function_calls pg_stat_get_xact_function_calls(oid) int8 stable", |_, _| Ok(Datum::Null)),
+    ("pg_stat_get_function_total_time pg_stat_get_function_self_time pg_stat_get_xact_function_total_time \
+      pg_stat_get_xact_function_self_time(oid) float8 stable", |_, _| Ok(Datum::Null)),
+    ("pg_stat_get_snapshot_timestamp() timestamptz stable", |_, _| Ok(Datum::Null)),
+    ("pg_stat_have_stats(text, oid, oid) bool volatile", has_statistics),
     ("pg_stat_get_tuples_inserted(oid) int8 stable", |env, a| of_table(env, a, "n_tup_ins")),
     ("pg_stat_get_tuples_updated(oid) int8 stable", |env, a| of_table(env, a, "n_tup_upd")),
     ("pg_stat_get_tuples_deleted(oid) int8 stable", |env, a| of_table(env, a, "n_tup_del")),
@@ -42,6 +60,38 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_stat_get_db_deadlocks(oid) int8 stable", |env, a| of_database(env, a, "deadlocks")),
     ("pg_stat_get_db_sessions(oid) int8 stable", |env, a| of_database(env, a, "sessions")),
     ("pg_stat_get_db_stat_reset_time(oid) timestamptz stable", |env, a| of_database(env, a, "stats_reset")),
+    ("pg_stat_get_db_blocks_hit(oid) int8 stable", |env, a| of_database(env, a, "blks_hit")),
+    ("pg_stat_get_db_temp_files(oid) int8 stable", |env, a| of_database(env, a, "temp_files")),
+    ("pg_stat_get_db_temp_bytes(oid) int8 stable", |env, a| of_database(env, a, "temp_bytes")),
+    ("pg_stat_get_db_checksum_failures(oid) int8 stable", |env, a| of_database(env, a, "checksum_failures")),
+    ("pg_stat_get_db_checksum_last_failure(oid) timestamptz stable", |env, a| of_database(env, a, "checksum_last_failure")),
+    ("pg_stat_get_db_blk_read_time(oid) float8 stable", |env, a| of_database(env, a, "blk_read_time")),
+    ("pg_stat_get_db_blk_write_time(oid) float8 stable", |env, a| of_database(env, a, "blk_write_time")),
+    ("pg_stat_get_db_session_time(oid) float8 stable", |env, a| of_database(env, a, "session_time")),
+    ("pg_stat_get_db_active_time(oid) float8 stable", |env, a| of_database(env, a, "active_time")),
+    ("pg_stat_get_db_idle_in_transaction_time(oid) float8 stable", |env, a| of_database(env, a, "idle_in_transaction_time")),
+    ("pg_stat_get_db_sessions_abandoned(oid) int8 stable", |env, a| of_database(env, a, "sessions_abandoned")),
+    ("pg_stat_get_db_sessions_fatal(oid) int8 stable", |env, a| of_database(env, a, "sessions_fatal")),
+    ("pg_stat_get_db_sessions_killed(oid) int8 stable", |env, a| of_database(env, a, "sessions_killed")),
+    ("pg_stat_get_db_blocks_fetched(oid) int8 stable",
+        |env, a| Ok(Datum::Int(integer(&of_database(env, a, "blks_hit")?) + integer(&of_database(env, a, "blks_read")?)))),
+    ("pg_stat_get_db_conflict_tablespace(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_tablespace")),
+    ("pg_stat_get_db_conflict_lock(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_lock")),
+    ("pg_stat_get_db_conflict_snapshot(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_snapshot")),
+    ("pg_stat_get_db_conflict_bufferpin(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_bufferpin")),
+    ("pg_stat_get_db_conflict_startup_deadlock(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_deadlock")),
+    ("pg_stat_get_bgwriter_timed_checkpoints() int8 stable", |env, _| of_bgwriter(env, "checkpoints_timed")),
+    ("pg_stat_get_bgwriter_requested_checkpoints() int8 stable", |env, _| of_bgwriter(env, "checkpoints_req")),
+    ("pg_stat_get_checkpoint_write_time() float8 stable", |env, _| of_bgwriter(env, "checkpoint_write_time")),
+    ("pg_stat_get_checkpoint_sync_time() float8 stable", |env, _| of_bgwriter(env, "checkpoint_sync_time")),
+    ("pg_stat_get_bgwriter_buf_written_checkpoints() int8 stable", |env, _| of_bgwriter(env, "buffers_checkpoint")),
+    ("pg_stat_get_bgwriter_buf_written_clean() int8 stable", |env, _| of_bgwriter(env, "buffers_clean")),
+    ("pg_stat_get_bgwriter_maxwritten_clean() int8 stable", |env, _| of_bgwriter(env, "maxwritten_clean")),
+    ("pg_stat_get_buf_written_backend() int8 stable", |env, _| of_bgwriter(env, "buffers_backend")),
+    ("pg_stat_get_buf_fsync_backend() int8 stable", |env, _| of_bgwriter(env, "buffers_backend_fsync")),
+    ("pg_stat_get_buf_alloc() int8 stable", |env, _| of_bgwriter(env, "buffers_alloc")),
+    ("pg_stat_get_bgwriter_stat_reset_time() timestamptz stable", |env, _| of_bgwriter(env, "stats_reset")),
+    ("pg_stat_get_backend_client_addr(int4) inet stable", |env, a| of_connection(env, a, "client_addr").map(|of| inet_of(&of))),
     ("pg_stat_get_backend_pid(int4) int4 stable", |env, a| of_connection(env, a, "pid")),
     ("pg_stat_get_backend_dbid(int4) oid stable", |env, a| of_connection(env, a, "datid")),
     ("pg_stat_get_backend_userid(int4) oid stable", |env, a| of_connection(env, a, "usesysid")),
@@ -60,44 +110,94 @@ pub(super) const SETS: &[(&str, Set)] = &[
     ("pg_stat_get_backend_idset() int4 stable", |env, _| Ok(env.run.settings.connections().iter().map(|of| vec![Datum::Int(of.id.into())]).collect())),
 ];
 
+type Figure = fn(Totals<'_>, Counted) -> u64;
+
 fn count(
     env: &mut Env<'_, '_>,
     a: &[Datum],
-    event: Event,
-    applies: fn(&Counted) -> bool,
+    totals: fn(&Settings) -> Totals<'_>,
+    figure: Figure,
 ) -> Result<Datum> {
-    let counted = env.directory()?.counted(oid(&a[0])).filter(applies);
-    let totals = Totals(env.run.settings.counters());
-    Ok(Datum::Int(
-        counted.map_or(0, |of| totals.get(of, event)).cast_signed(),
-    ))
+    let counted = env.directory()?.counted(oid(&a[0]));
+    let count = counted.map_or(0, |of| figure(totals(&env.run.settings), of));
+    Ok(Datum::Int(count.cast_signed()))
+}
+
+/// A count of the present transaction.
+fn pending(env: &mut Env<'_, '_>, a: &[Datum], figure: Figure) -> Result<Datum> {
+    count(env, a, Settings::transaction_totals, figure)
+}
+
+fn fetched_rows(totals: Totals<'_>, of: Counted) -> u64 {
+    match of {
+        Counted::Index(..) => totals.get(of, Event::Read),
+        _ => 0,
+    }
+}
+
+fn all_pages(totals: Totals<'_>, of: Counted) -> u64 {
+    totals.pages(of, Event::PageHit) + totals.pages(of, Event::PageRead)
 }
 
 /// The value for an unknown object: no time, and a count of 0.
-fn blank(column: &str) -> Datum {
-    match column.starts_with("last_") || column == "stats_reset" {
-        true => Datum::Null,
-        false => Datum::Int(0),
+fn blank(view: &str, column: &str) -> Datum {
+    match columns_of(view).find(|of| of.0 == column) {
+        Some((_, "timestamptz")) => Datum::Null,
+        Some((_, "float8")) => Datum::Float8(0.0),
+        _ => Datum::Int(0),
     }
 }
 
 fn of_table(env: &mut Env<'_, '_>, a: &[Datum], column: &str) -> Result<Datum> {
     let (directory, env) = (env.directory()?.about(oid(&a[0])), &*env);
     let rows = aurora_sql_system::table_usage(&directory, &|table| match column {
-        "n_live_tup" => live_rows(env, table).map(|rows| rows.or(Some(0))),
+        "n_live_tup" => live_rows(env, table),
         _ => Ok(None),
     })?;
     let row = rows.iter().find(|row| oid(&row[0]) == oid(&a[0]));
     Ok(row.map_or_else(
-        || blank(column),
+        || blank("pg_stat_all_tables", column),
         |row| row[aurora_sql_system::position("pg_stat_all_tables", column)].clone(),
     ))
 }
 
-fn of_database(env: &mut Env<'_, '_>, a: &[Datum], column: &str) -> Result<Datum> {
-    let rows = aurora_sql_system::select(&*env.directory()?, "pg_stat_database", ["datid", column]);
+/// A column of the row of a view whose first column has the OID in the argument.
+fn of_row(env: &mut Env<'_, '_>, a: &[Datum], view: &str, column: &str) -> Result<Datum> {
+    let key = columns_of(view).next().map_or("", |of| of.0);
+    let rows = select(&env.directory()?.about(oid(&a[0])), view, [key, column]);
     let row = rows.into_iter().find(|row| oid(&row[0]) == oid(&a[0]));
-    Ok(row.map_or_else(|| blank(column), |[_, value]| value))
+    Ok(row.map_or_else(|| blank(view, column), |[_, value]| value))
+}
+
+fn of_database(env: &mut Env<'_, '_>, a: &[Datum], column: &str) -> Result<Datum> {
+    of_row(env, a, "pg_stat_database", column)
+}
+
+fn of_bgwriter(env: &mut Env<'_, '_>, column: &str) -> Result<Datum> {
+    let mut rows = select(&*env.directory()?, "pg_stat_bgwriter", [column]);
+    Ok(rows.pop().map_or(Datum::Null, |[value]| value))
+}
+
+/// The arguments are a kind of statistics, a database and an object.
+fn has_statistics(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    env.require_superuser("function pg_stat_have_stats")?;
+    let d = env.directory()?;
+    let database = d.objects.databases().find(|of| of.oid == oid(&a[1]));
+    Ok(Datum::Bool(
+        match text(&a[0]).to_ascii_lowercase().as_str() {
+            "archiver" | "bgwriter" | "checkpointer" | "slru" | "wal" => true,
+            "database" => database.is_some() && oid(&a[2]) == 0,
+            "relation" => {
+                database.is_some_and(|of| of.name.database == d.database())
+                    && d.counted(oid(&a[2])).is_some()
+            }
+            "function" | "replslot" | "subscription" => false,
+            other => {
+                let message = format!("invalid statistics kind: \"{other}\"");
+                return fail(SqlState::INVALID_PARAMETER_VALUE, message);
+            }
+        },
+    ))
 }
 
 fn of_connection(env: &mut Env<'_, '_>, a: &[Datum], column: &str) -> Result<Datum> {

@@ -69,7 +69,7 @@ impl<'p> Operator<'p> for KeyLookup<'p> {
         let Some(key) = whole_key(table, values) else {
             return Ok(false);
         };
-        let (row, at) = env.read_step(scan, |engine, txn| {
+        let (row, at) = self.tally.read_step(env, |engine, txn| {
             Ok((engine.get(txn, table, &key)?, txn.snapshot()))
         })?;
         let mut passes = None;

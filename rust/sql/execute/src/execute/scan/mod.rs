@@ -118,7 +118,7 @@ impl<'p> TableScan<'p> {
         }
         let (scan, reader) = (self.scan, self.reader.get_mut());
         loop {
-            reader.advance(env, scan)?;
+            reader.advance(env, scan, &mut self.tally)?;
             let Some(row) = reader.rows.current() else {
                 reader.note_progress(env, scan, self.rejected > 0);
                 return Ok(false);
@@ -328,12 +328,12 @@ impl Reader {
 
     /// Goes to the next row. At the end, `rows` has no current one.
     #[inline]
-    fn advance(&mut self, env: &mut Env<'_, '_>, scan: &Scan) -> Result<()> {
+    fn advance(&mut self, env: &mut Env<'_, '_>, scan: &Scan, tally: &mut Tally<'_>) -> Result<()> {
         env.tick()?;
         self.rows.advance();
         while self.rows.current().is_none() && (self.cursor.is_some() || !self.intervals.is_empty())
         {
-            self.rows = env.read_step(scan, |engine, txn| self.fetch(engine, txn, scan))?;
+            self.rows = tally.read_step(env, |engine, txn| self.fetch(engine, txn, scan))?;
             env.tick()?;
         }
         Ok(())

@@ -216,12 +216,10 @@ impl<'p> NearestScan<'p> {
         else {
             return Ok(Vec::new());
         };
-        if let Some(counters) = env.run.settings.counters() {
-            counters.add(
-                Counted::index(self.scan.table.table(), Some(index.name())),
-                &[(Event::Scan, 1), (Event::Read, found.len() as u64)],
-            );
-        }
+        env.run.settings.count_all(
+            Counted::index(self.scan.table.table(), Some(index.name())),
+            &[(Event::Scan, 1), (Event::Read, found.len() as u64)],
+        );
         let (count, probes) = (count * INDEX_GROWTH, probes * 2);
         self.next_round = match count <= Nearest::candidates_max(nearest.table_rows) {
             true => Round::Index { count, probes },

@@ -168,7 +168,7 @@ impl<'p> Operator<'p> for ProbeScan<'p> {
         let search = Cover::all(covers)
             .rows
             .unwrap_or(KeySearch::all_of(Vec::new()));
-        let mut cursor = env.read_step(scan, |engine, txn| {
+        let mut cursor = self.tally.read_step(env, |engine, txn| {
             engine.search_inverted(txn, scan.table.table(), &search)
         })?;
         if scan.access.reverse {
@@ -177,7 +177,8 @@ impl<'p> Operator<'p> for ProbeScan<'p> {
         // All ranges must be opened at one snapshot, which a wait for a lock can move before the first row is read.
         while cursor.is_opening() {
             env.check_interrupt()?;
-            env.read_step(scan, |engine, txn| cursor.advance(engine, txn))?;
+            self.tally
+                .read_step(env, |engine, txn| cursor.advance(engine, txn))?;
         }
         reader.cursor = Some(cursor);
         Ok(())
@@ -196,7 +197,8 @@ impl<'p> Operator<'p> for ProbeScan<'p> {
                     return Ok(false);
                 }
                 env.check_interrupt()?;
-                env.read_step(scan, |engine, txn| reader.fetch(engine, txn))?;
+                self.tally
+                    .read_step(env, |engine, txn| reader.fetch(engine, txn))?;
                 self.tally.rows += (reader.counted + reader.rows.len()) as u64;
                 continue;
             };

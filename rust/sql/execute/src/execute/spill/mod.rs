@@ -14,6 +14,7 @@ use std::sync::atomic::Ordering;
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_runtime::{TempBlock, TempFile, TempFileError, TempLocation};
 use aurora_session::{Database, Transaction};
+use aurora_sql_system::client::Event;
 
 pub(super) use blocks::{Block, EncodedRows};
 pub(super) use key_file::{KeyFile, KeyFileWriter};
@@ -52,6 +53,7 @@ impl<'p> SpillFile<'p> {
     pub fn new(run: &'p Run) -> Result<Arc<SpillFile<'p>>> {
         let temp = TempFile::new(&location_for(run.txn.as_deref().map(Transaction::database)))
             .map_err(failed)?;
+        run.settings.count_in_database(Event::TempFile);
         Ok(Arc::new(SpillFile { run, temp }))
     }
 
@@ -64,6 +66,7 @@ impl<'p> SpillFile<'p> {
     fn append(&self, bytes: &[u8]) -> Result<TempBlock> {
         let spilled = &self.run.usage.spilled_bytes;
         spilled.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        (self.run.settings).add_to_database(&[(Event::TempByte, bytes.len() as u64)]);
         self.temp.append(bytes).map_err(failed)
     }
 }

@@ -18,13 +18,13 @@ mod members;
 mod row_expressions;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use aurora_datum::{Datum, Result, Type};
+use aurora_datum::{Datum, Definition, Result, Type};
 use aurora_engine::Table;
 use aurora_session::Waiter;
 use aurora_sql_catalog::{
-    Catalog, EngineCatalog, FullName, INFORMATION_SCHEMA, Object, Objects, PG_CATALOG,
+    Catalog, EngineCatalog, FullName, INFORMATION_SCHEMA, Object, ObjectBody, Objects, PG_CATALOG,
     TemporarySchema, constraint_name,
 };
 use aurora_sql_syntax::ObjectKind;
@@ -54,6 +54,7 @@ pub struct Directory {
     searched: Arc<[String]>,
     /// If it is set, lists have only these families. Searches by a name or an OID still find all.
     listed: Option<Vec<Arc<Family>>>,
+    standard_domains: OnceLock<Vec<Object>>,
 }
 
 impl Directory {
@@ -83,6 +84,7 @@ impl Directory {
             objects: inventory.objects.clone(),
             inventory,
             listed: None,
+            standard_domains: OnceLock::new(),
         })
     }
 
@@ -115,6 +117,7 @@ impl Directory {
             cluster: self.cluster.clone(),
             searched: self.searched.clone(),
             listed: Some(families),
+            standard_domains: OnceLock::new(),
         }
     }
 
@@ -304,6 +307,16 @@ impl Directory {
             .filter(|object| object.name.database == self.database())
     }
 
+    /// The domains of `information_schema`, as objects of this database.
+    pub(super) fn standard_domains(&self) -> &[Object] {
+        let object = |ty: Type| {
+            let body = ObjectBody::Type(Definition::Domain(ty.as_domain()?.clone()));
+            Some(Object::new(ty.oid(), self.type_name(ty), body))
+        };
+        (self.standard_domains)
+            .get_or_init(|| Type::standard_domains().filter_map(object).collect())
+    }
+
     pub fn schemas(&self) -> impl Iterator<Item = (u32, &str)> {
         let stored = self
             .objects
@@ -341,7 +354,10 @@ impl Directory {
 
     /// All types, with their array types.
     pub(super) fn types(&self) -> impl Iterator<Item = Type> {
-        let scalars = Type::built_in().chain(self.own_objects().flat_map(|object| object.types()));
+        let defined = self.own_objects().flat_map(|object| object.types());
+        let scalars = Type::built_in()
+            .chain(Type::standard_domains())
+            .chain(defined);
         scalars.flat_map(|ty| [Some(ty), ty.array()]).flatten()
     }
 
@@ -357,6 +373,9 @@ impl Directory {
             && let Some(table) = self.relation(ty.scalar().oid())
         {
             return table.name.clone();
+        }
+        if ty.is_standard_domain() {
+            return (self.settings.path).name(INFORMATION_SCHEMA, ty.scalar().name());
         }
         if let Some(extension) = self.extension_of(ty) {
             return extension.name.sibling(ty.scalar().name());

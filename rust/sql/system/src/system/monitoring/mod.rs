@@ -1,4 +1,4 @@
-//! The views that show what the instance is doing. A column that is not measured here is null.
+//! The views that show what the instance is doing. A count that has no counterpart here is 0.
 //!
 //! | module | contents |
 //! |---|---|
@@ -17,6 +17,7 @@ mod statements;
 mod tables;
 
 pub use locks::Locks;
+pub use sessions::RESET_TARGETS;
 pub(super) use sessions::may_watch;
 pub use tables::table_usage;
 

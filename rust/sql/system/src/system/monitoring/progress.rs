@@ -15,17 +15,17 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "pid:int4 datid:oid datname:name relid:oid phase:text sample_blks_total:int8 sample_blks_scanned:int8 \
          ext_stats_total:int8 ext_stats_computed:int8 child_tables_total:int8 child_tables_done:int8 \
          current_child_table_relid:oid",
-        |d| tasks(d, "ANALYZE", |_| row!["computing statistics"])).filling("pid datid datname relid phase").live(),
+        |d| tasks(d, "ANALYZE", |_| row!["computing statistics"])).counting("pid datid datname relid phase").live(),
     relation(FIRST_VIEW + 212, "pg_stat_progress_copy",
         "pid:int4 datid:oid datname:name relid:oid command:text type:text bytes_processed:int8 bytes_total:int8 \
          tuples_processed:int8 tuples_excluded:int8",
         |d| tasks(d, "COPY", |of| row![of.command, "PIPE", of.rows.load(Ordering::Relaxed)]))
-        .filling("pid datid datname relid command type tuples_processed").live(),
+        .counting("pid datid datname relid command type tuples_processed").live(),
     relation(FIRST_VIEW + 213, "pg_stat_progress_create_index",
         "pid:int4 datid:oid datname:name relid:oid index_relid:oid command:text phase:text lockers_total:int8 \
          lockers_done:int8 current_locker_pid:int8 blocks_total:int8 blocks_done:int8 tuples_total:int8 \
          tuples_done:int8 partitions_total:int8 partitions_done:int8",
-        |d| tasks(d, "CREATE INDEX", |of| row![of.command, "building index"])).filling("pid datid datname relid command phase").live(),
+        |d| tasks(d, "CREATE INDEX", |of| row![of.command, "building index"])).counting("pid datid datname relid command phase").live(),
 ];
 
 /// `describe` gives the columns after `relid`.

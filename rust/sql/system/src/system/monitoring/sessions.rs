@@ -3,6 +3,7 @@
 use aurora_datum::{Array, Datum};
 use aurora_sql_catalog::predefined::READ_ALL_STATS;
 
+use crate::client::{Counted, Event};
 use crate::system::directory::{Directory, FIRST_VIEW};
 use crate::system::rows::{Declaration, Rows, relation, row};
 
@@ -22,7 +23,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST + 2, "pg_prepared_statements",
         "name:text statement:text prepare_time:timestamptz parameter_types:regtype[] from_sql:bool generic_plans:int8 \
          custom_plans:int8",
-        prepared_statements).filling("name statement prepare_time parameter_types from_sql").live(),
+        prepared_statements).counting("name statement prepare_time parameter_types from_sql").live(),
     relation(FIRST + 8, "pg_cursors", "name:text statement:text is_holdable:bool is_binary:bool is_scrollable:bool creation_time:timestamptz",
         |d| d.settings.session.iter().flat_map(|session| session.declared.lock().clone()).filter_map(|of| of.upgrade()).map(|of| row![
             of.name, of.text, of.options.is_held, of.options.is_binary, of.options.scrolls == Some(true), Datum::TimestampTz(of.created_us),
@@ -33,7 +34,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          client_port:int4 backend_start:timestamptz backend_xmin:xid state:text sent_lsn:pg_lsn write_lsn:pg_lsn \
          flush_lsn:pg_lsn replay_lsn:pg_lsn write_lag:interval flush_lag:interval replay_lag:interval \
          sync_priority:int4 sync_state:text reply_time:timestamptz",
-        |_| Vec::new()).filling("application_name state replay_lsn replay_lag sync_state").live(),
+        |_| Vec::new()).filling("application_name state sent_lsn write_lsn flush_lsn replay_lsn write_lag flush_lag replay_lag sync_priority sync_state").live(),
     relation(FIRST_VIEW + 220, "pg_stat_wal_receiver",
         "pid:int4 status:text receive_start_lsn:pg_lsn receive_start_tli:int4 written_lsn:pg_lsn flushed_lsn:pg_lsn \
          received_tli:int4 last_msg_send_time:timestamptz last_msg_receipt_time:timestamptz latest_end_lsn:pg_lsn \
@@ -43,21 +44,32 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST + 4, "pg_stat_archiver",
         "archived_count:int8 last_archived_wal:text last_archived_time:timestamptz failed_count:int8 \
          last_failed_wal:text last_failed_time:timestamptz stats_reset:timestamptz",
-        |_| vec![row![0, 0]]).filling("archived_count failed_count"),
+        |d| vec![row![reset_time(d, "archiver")]]).counting("stats_reset").live(),
     relation(FIRST + 5, "pg_stat_bgwriter",
         "checkpoints_timed:int8 checkpoints_req:int8 checkpoint_write_time:float8 checkpoint_sync_time:float8 \
          buffers_checkpoint:int8 buffers_clean:int8 maxwritten_clean:int8 buffers_backend:int8 \
          buffers_backend_fsync:int8 buffers_alloc:int8 stats_reset:timestamptz",
-        |_| vec![row![0, 0, Datum::Float8(0.0), Datum::Float8(0.0), 0, 0, 0, 0, 0, (), ()]]),
+        |d| vec![row![d.settings.totals().get(Counted::BGWRITER, Event::PageRead), reset_time(d, "bgwriter")]])
+        .counting("buffers_alloc stats_reset").live(),
     relation(FIRST + 6, "pg_stat_wal",
         "wal_records:int8 wal_fpi:int8 wal_bytes:numeric wal_buffers_full:int8 wal_write:int8 wal_sync:int8 \
          wal_write_time:float8 wal_sync_time:float8 stats_reset:timestamptz",
-        |_| vec![row![()]]).filling("stats_reset"),
+        |d| vec![row![reset_time(d, "wal")]]).counting("stats_reset").live(),
     relation(FIRST + 7, "pg_stat_recovery_prefetch",
         "stats_reset:timestamptz prefetch:int8 hit:int8 skip_init:int8 skip_new:int8 skip_fpw:int8 skip_rep:int8 \
          wal_distance:int4 block_distance:int4 io_depth:int4",
-        |_| vec![row![(), 0, 0, 0, 0, 0, 0, 0, 0, 0]]),
+        |d| vec![row![reset_time(d, "recovery_prefetch"), 0, 0, 0]]).counting("stats_reset wal_distance block_distance io_depth").live(),
 ];
+
+/// The names under which `pg_stat_reset_shared` resets the views with one row.
+pub const RESET_TARGETS: [&str; 4] = ["archiver", "bgwriter", "recovery_prefetch", "wal"];
+
+/// The counts begin when the instance starts.
+fn reset_time(d: &Directory, target: &'static str) -> Option<Datum> {
+    let reset_us = (d.settings.totals()).get(Counted::Shared(target), Event::ResetTime);
+    let started_us = d.settings.activities.as_ref()?.started_us;
+    Some(Datum::TimestampTz(started_us.max(reset_us.cast_signed())))
+}
 
 /// Whether the session may see what the connections of a role do.
 pub(in crate::system) fn may_watch(d: &Directory, user: u32) -> bool {

@@ -22,7 +22,10 @@ pub(super) const RELATIONS: &[Declaration] = &[
          wal_fpi:int8 wal_bytes:numeric jit_functions:int8 jit_generation_time:float8 jit_inlining_count:int8 \
          jit_inlining_time:float8 jit_optimization_count:int8 jit_optimization_time:float8 jit_emission_count:int8 \
          jit_emission_time:float8",
-        statements).live(),
+        statements)
+        .counting("userid dbid toplevel queryid query plans total_plan_time min_plan_time max_plan_time mean_plan_time \
+            stddev_plan_time calls total_exec_time min_exec_time max_exec_time mean_exec_time stddev_exec_time rows \
+            shared_blks_hit shared_blks_read temp_blks_written").live(),
     relation(FIRST_VIEW + 705, "aurora_stat_statements_info", "dealloc:int8 stats_reset:timestamptz",
         |d| d.settings.statement_stats().and_then(|all| all.summary()).into_iter()
             .map(|(evictions, reset_us)| row![evictions, Datum::TimestampTz(reset_us)]).collect()).live(),
@@ -33,11 +36,10 @@ fn times(of: &Times) -> impl Iterator<Item = Datum> {
     row![of.count].into_iter().chain(spread.map(Datum::Float8))
 }
 
-/// Work that the engine never does counts as 0, and so do the times that PostgreSQL takes only with `track_io_timing`.
-/// Work that is not measured is null.
+/// Work that the engine never does, or does not measure for each statement, counts as 0.
 #[rustfmt::skip]
 fn statements(d: &Directory) -> Rows {
-    let (all, no_time) = (d.settings.statement_stats().map(|all| all.list()), Datum::Float8(0.0));
+    let all = d.settings.statement_stats().map(|all| all.list());
     all.into_iter().flatten().map(|(key, text, figures)| {
         let is_visible = may_watch(d, key.user);
         let mut row = row![
@@ -45,10 +47,7 @@ fn statements(d: &Directory) -> Rows {
             if is_visible { &*text } else { "<insufficient privilege>" },
         ];
         row.extend(times(&figures.planning).chain(times(&figures.execution)));
-        row.extend(row![
-            figures.rows, figures.pages_hit, figures.pages_read, (), 0, 0, 0, 0, 0, (), figures.spilled_bytes.div_ceil(BLOCK_BYTES),
-            no_time, no_time, no_time, no_time, (), (), (), 0, no_time, 0, no_time, 0, no_time, 0, no_time,
-        ]);
+        row.extend(row![figures.rows, figures.pages_hit, figures.pages_read, figures.spilled_bytes.div_ceil(BLOCK_BYTES)]);
         row
     }).collect()
 }

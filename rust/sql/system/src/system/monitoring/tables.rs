@@ -9,7 +9,7 @@ use aurora_sql_syntax::Privileges;
 
 use crate::client::{Counted, Event, Totals};
 use crate::system::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
-use crate::system::rows::{Declaration, Rows, empty, relation, row};
+use crate::system::rows::{Cell, Declaration, Rows, empty, relation, row};
 
 const FIRST: u32 = FIRST_VIEW + 130;
 
@@ -27,7 +27,8 @@ const TABLE_IO: &str = "relid:oid schemaname:name relname:name heap_blks_read:in
 const INDEX_IO: &str = "relid:oid indexrelid:oid schemaname:name relname:name indexrelname:name idx_blks_read:int8 idx_blks_hit:int8";
 const SEQUENCE_IO: &str = "relid:oid schemaname:name relname:name blks_read:int8 blks_hit:int8";
 const NAMES: &str = "relid schemaname relname";
-const INDEX_NAMES: &str = "relid indexrelid schemaname relname indexrelname";
+const TABLE_PAGES: &str =
+    "relid schemaname relname heap_blks_read heap_blks_hit idx_blks_read idx_blks_hit";
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
@@ -35,20 +36,22 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST, "pg_stat_all_tables", TABLES, catalog_usage).live(),
     empty(FIRST + 1, "pg_stat_user_tables", TABLES).live(),
     relation(FIRST + 2, "pg_stat_sys_tables", TABLES, catalog_usage),
-    relation(FIRST + 3, "pg_stat_xact_all_tables", TABLES_IN_TRANSACTION, all_table_names).filling(NAMES),
-    relation(FIRST + 4, "pg_stat_xact_user_tables", TABLES_IN_TRANSACTION, table_names).filling(NAMES),
-    relation(FIRST + 5, "pg_stat_xact_sys_tables", TABLES_IN_TRANSACTION, catalog_names).filling(NAMES),
+    relation(FIRST + 3, "pg_stat_xact_all_tables", TABLES_IN_TRANSACTION,
+        |d| [catalog_counts(d, 8), transaction_usage(d)].concat()).live(),
+    relation(FIRST + 4, "pg_stat_xact_user_tables", TABLES_IN_TRANSACTION, transaction_usage).live(),
+    relation(FIRST + 5, "pg_stat_xact_sys_tables", TABLES_IN_TRANSACTION, catalog_names).counting(NAMES),
     relation(FIRST + 6, "pg_stat_all_indexes", INDEXES, index_usage).live(),
     relation(FIRST + 7, "pg_stat_user_indexes", INDEXES, index_usage).live(),
     empty(FIRST + 8, "pg_stat_sys_indexes", INDEXES),
-    relation(FIRST + 9, "pg_statio_all_tables", TABLE_IO, all_table_names).filling(NAMES),
-    relation(FIRST + 10, "pg_statio_user_tables", TABLE_IO, table_names).filling(NAMES),
-    relation(FIRST + 11, "pg_statio_sys_tables", TABLE_IO, catalog_names).filling(NAMES),
-    relation(FIRST + 12, "pg_statio_all_indexes", INDEX_IO, index_names).filling(INDEX_NAMES),
-    relation(FIRST + 13, "pg_statio_user_indexes", INDEX_IO, index_names).filling(INDEX_NAMES),
+    relation(FIRST + 9, "pg_statio_all_tables", TABLE_IO, |d| [catalog_counts(d, 4), table_pages(d)].concat())
+        .counting(TABLE_PAGES).live(),
+    relation(FIRST + 10, "pg_statio_user_tables", TABLE_IO, table_pages).counting(TABLE_PAGES).live(),
+    relation(FIRST + 11, "pg_statio_sys_tables", TABLE_IO, catalog_names).counting(NAMES),
+    relation(FIRST + 12, "pg_statio_all_indexes", INDEX_IO, index_pages).live(),
+    relation(FIRST + 13, "pg_statio_user_indexes", INDEX_IO, index_pages).live(),
     empty(FIRST + 14, "pg_statio_sys_indexes", INDEX_IO),
-    relation(FIRST + 15, "pg_statio_all_sequences", SEQUENCE_IO, sequence_names).filling(NAMES),
-    relation(FIRST + 16, "pg_statio_user_sequences", SEQUENCE_IO, sequence_names).filling(NAMES),
+    relation(FIRST + 15, "pg_statio_all_sequences", SEQUENCE_IO, sequence_names).counting(NAMES),
+    relation(FIRST + 16, "pg_statio_user_sequences", SEQUENCE_IO, sequence_names).counting(NAMES),
     empty(FIRST + 17, "pg_statio_sys_sequences", SEQUENCE_IO),
     relation(FIRST + 18, "pg_stat_database",
         "datid:oid datname:name numbackends:int4 xact_commit:int8 xact_rollback:int8 blks_read:int8 blks_hit:int8 \
@@ -58,8 +61,9 @@ pub(super) const RELATIONS: &[Declaration] = &[
          idle_in_transaction_time:float8 sessions:int8 sessions_abandoned:int8 sessions_fatal:int8 sessions_killed:int8 \
          stats_reset:timestamptz",
         database_usage)
-        .filling("datid datname numbackends xact_commit xact_rollback tup_returned tup_fetched tup_inserted tup_updated tup_deleted \
-            conflicts deadlocks sessions stats_reset").live(),
+        .counting("datid datname numbackends xact_commit xact_rollback blks_read blks_hit tup_returned tup_fetched tup_inserted \
+            tup_updated tup_deleted temp_files temp_bytes deadlocks sessions sessions_abandoned sessions_fatal sessions_killed \
+            session_time active_time idle_in_transaction_time stats_reset").live(),
     relation(FIRST + 19, "pg_stat_database_conflicts",
         "datid:oid datname:name confl_tablespace:int8 confl_lock:int8 confl_snapshot:int8 confl_bufferpin:int8 \
          confl_deadlock:int8",
@@ -98,10 +102,6 @@ impl Directory {
     }
 }
 
-fn totals(d: &Directory) -> Totals<'_> {
-    Totals(d.settings.counters())
-}
-
 /// A time among the counts, where 0 stands for never.
 fn time(us: u64) -> Option<Datum> {
     (us > 0).then(|| Datum::TimestampTz(us.cast_signed()))
@@ -116,10 +116,6 @@ fn names(of: &Relation) -> Vec<Datum> {
     row![of.oid, of.name.schema, of.name.name]
 }
 
-fn table_names(d: &Directory) -> Rows {
-    tables(d).map(|(of, _)| names(of)).collect()
-}
-
 fn catalog_names(d: &Directory) -> Rows {
     let built_in = d
         .relations()
@@ -130,13 +126,17 @@ fn catalog_names(d: &Directory) -> Rows {
         .collect()
 }
 
-fn all_table_names(d: &Directory) -> Rows {
-    [catalog_names(d), table_names(d)].concat()
+/// The catalog's tables, each with so many zeros.
+fn catalog_counts(d: &Directory, columns: usize) -> Rows {
+    let mut rows = catalog_names(d);
+    rows.iter_mut()
+        .for_each(|row| row.resize(row.len() + columns, Datum::Int(0)));
+    rows
 }
 
 #[rustfmt::skip]
 fn catalog_usage(d: &Directory) -> Rows {
-    let counts = row![(), (), (), (), 0, 0, 0, 0, (), 0, 0, 0, (), (), (), (), 0, 0, 0, 0];
+    let counts = row![0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, (), (), (), (), 0, 0, 0, 0];
     catalog_names(d).into_iter().map(|names| [names, counts.clone()].concat()).collect()
 }
 
@@ -144,18 +144,27 @@ fn sequence_names(d: &Directory) -> Rows {
     d.counters().map(|(of, _)| names(of)).collect()
 }
 
+/// The columns from `relid` to `n_tup_hot_upd`. As in PostgreSQL, those about indexes are null if there is none.
+#[rustfmt::skip]
+fn row_counts(totals: Totals<'_>, of: &Relation, table: &Table) -> Vec<Datum> {
+    let own = |event| totals.get(Counted::table(table), event);
+    let by_index = |event| of.is_indexed().then(|| totals.of_indexes(table, event));
+    [names(of), row![
+        own(Event::Scan), own(Event::Read), by_index(Event::Scan), by_index(Event::Read), own(Event::Insert), own(Event::Update),
+        own(Event::Delete), 0,
+    ]].concat()
+}
+
 /// The rows of `pg_stat_user_tables`. There are no dead rows, and nothing runs automatically.
 #[rustfmt::skip]
 pub fn table_usage(d: &Directory, live_rows: &dyn Fn(&Table) -> Result<Option<u64>>) -> Result<Rows> {
-    let (totals, mut rows) = (totals(d), Rows::new());
+    let (totals, mut rows) = (d.settings.totals(), Rows::new());
     for (of, table) in tables(d) {
         let own = |event| totals.get(Counted::table(table), event);
-        let by_index = |event| of.is_indexed().then(|| totals.of_indexes(table, event));
         let analyzed = table.definition.statistics.as_ref().map(|of| Datum::TimestampTz(of.time_us));
         let changes: u64 = Event::CHANGES.into_iter().map(own).sum();
-        rows.push([names(of), row![
-            own(Event::Scan), own(Event::Read), by_index(Event::Scan), by_index(Event::Read), own(Event::Insert), own(Event::Update),
-            own(Event::Delete), 0, live_rows(table)?, 0, changes.saturating_sub(own(Event::ChangesAnalyzed)),
+        rows.push([row_counts(totals, of, table), row![
+            live_rows(table)?.unwrap_or(0), 0, changes.saturating_sub(own(Event::ChangesAnalyzed)),
             own(Event::Insert).saturating_sub(own(Event::InsertsVacuumed)), time(own(Event::VacuumTime)), (), analyzed, (),
             own(Event::Vacuum), 0, own(Event::Analyze), 0,
         ]].concat());
@@ -163,7 +172,23 @@ pub fn table_usage(d: &Directory, live_rows: &dyn Fn(&Table) -> Result<Option<u6
     Ok(rows)
 }
 
-/// Each index with the columns of [`INDEX_NAMES`].
+fn transaction_usage(d: &Directory) -> Rows {
+    let totals = d.settings.transaction_totals();
+    let rows = tables(d).map(|(of, table)| row_counts(totals, of, table));
+    rows.collect()
+}
+
+#[rustfmt::skip]
+fn table_pages(d: &Directory) -> Rows {
+    let totals = d.settings.totals();
+    tables(d).map(|(of, table)| {
+        let own = |event| totals.pages(Counted::table(table), event);
+        let by_index = |event| of.is_indexed().then(|| totals.of_indexes(table, event));
+        [names(of), row![own(Event::PageRead), own(Event::PageHit), by_index(Event::PageRead), by_index(Event::PageHit)]].concat()
+    }).collect()
+}
+
+/// Each index with the columns from `relid` to `indexrelname`.
 fn indexes(d: &Directory) -> impl Iterator<Item = (Counted, Vec<Datum>)> {
     d.indexes().filter_map(|(of, index)| {
         let owner = d.relation(index.table)?;
@@ -178,36 +203,47 @@ fn indexes(d: &Directory) -> impl Iterator<Item = (Counted, Vec<Datum>)> {
     })
 }
 
-fn index_names(d: &Directory) -> Rows {
-    indexes(d).map(|(_, names)| names).collect()
+fn index_counts(d: &Directory, events: &[Event]) -> Rows {
+    let totals = d.settings.totals();
+    let rows = indexes(d).map(|(index, mut row)| {
+        let counts = events.iter().map(|event| totals.get(index, *event));
+        row.extend(counts.map(|count| count.datum()));
+        row
+    });
+    rows.collect()
 }
 
 fn index_usage(d: &Directory) -> Rows {
-    let totals = totals(d);
-    let rows = indexes(d).map(|(index, names)| {
-        let read = totals.get(index, Event::Read);
-        [names, row![totals.get(index, Event::Scan), read, read]].concat()
-    });
-    rows.collect()
+    index_counts(d, &[Event::Scan, Event::Read, Event::Read])
 }
 
+fn index_pages(d: &Directory) -> Rows {
+    index_counts(d, &[Event::PageRead, Event::PageHit])
+}
+
+/// As in PostgreSQL, the first row is for the catalog's shared tables, and has no name.
 #[rustfmt::skip]
 fn database_usage(d: &Directory) -> Rows {
-    let (totals, connections) = (totals(d), d.settings.connections());
-    let rows = d.objects.databases().map(|database| {
-        let name = &database.name.database;
-        let families = d.inventory.ordered().iter().filter(|of| of.head().name.database == *name);
-        let tables: Vec<_> = families.filter_map(|of| of.table()).collect();
-        let sum = |event| tables.iter().map(|of| totals.get(Counted::table(of), event)).sum::<u64>();
-        let fetched: u64 = tables.iter().map(|of| totals.of_indexes(of, Event::Read)).sum();
-        let connected = connections.iter().filter(|of| of.progress.lock().database == *name).count();
-        let own = |event| totals.get(Counted::database(name), event);
-        row![
-            database.oid, name, connected, own(Event::Commit), own(Event::Rollback), sum(Event::Read) + fetched, fetched,
-            sum(Event::Insert), sum(Event::Update), sum(Event::Delete), 0, own(Event::Deadlock), own(Event::Session), time(own(Event::ResetTime)),
-        ]
-    });
-    rows.collect()
+    const COUNTS: [Event; 16] = [
+        Event::Commit, Event::Rollback, Event::PageRead, Event::PageHit, Event::Read, Event::Fetch, Event::Insert, Event::Update,
+        Event::Delete, Event::TempFile, Event::TempByte, Event::Deadlock, Event::Session, Event::Abandoned, Event::Fatal, Event::Killed,
+    ];
+    let (totals, connections) = (d.settings.totals(), d.settings.connections());
+    let databases = d.objects.databases().map(|of| (of.oid, Some(&of.name.database)));
+    [(0, None)].into_iter().chain(databases).map(|(oid, name)| {
+        let own = |event| name.map_or(0, |name| totals.get(Counted::database(name), event));
+        let mut times_us = [Event::SessionTime, Event::ActiveTime, Event::IdleInTransactionTime].map(own);
+        let mut connected = 0;
+        for mut progress in connections.iter().map(|of| of.progress.lock()).filter(|of| Some(&of.database) == name) {
+            times_us.iter_mut().zip(progress.times()).for_each(|(sum, (_, us))| *sum += us);
+            connected += 1;
+        }
+        let mut row = row![oid, name, connected];
+        row.extend(COUNTS.map(|event| own(event).datum()));
+        row.extend(times_us.map(|us| Datum::Float8(us as f64 / 1000.0)));
+        row.push(time(own(Event::ResetTime)).datum());
+        row
+    }).collect()
 }
 
 /// A row for each analyzed column that the session may read. `identify` gets the column's position, and begins the row.

@@ -1,9 +1,10 @@
 //! Functions as `pg_proc` lists them. This file has the built-in ones.
 
+mod bound;
 mod defined;
 
-use aurora_datum::{Array, Body, Datum, Function, Type, Volatility, quoted};
-use aurora_sql_catalog::{Calls, PG_CATALOG, Rights, signature_oid};
+use aurora_datum::{Array, Body, Datum, Declared, Function, Type, Volatility, quoted};
+use aurora_sql_catalog::{Calls, INFORMATION_SCHEMA, PG_CATALOG, Rights, signature_oid};
 
 pub use defined::Defined;
 pub(super) use defined::SQL_LANGUAGE;
@@ -13,6 +14,9 @@ use super::extensions::{PG_EXTENSION, PG_PROC};
 use super::handlers::{Described, HANDLERS, handler, handler_oid};
 use super::oids::{CATALOG_SCHEMA, INTERNAL_LANGUAGE, OWNER};
 use super::rows::{Cell, row};
+
+/// The functions with such names are in `information_schema`.
+const STANDARD_PREFIX: &str = "_pg_";
 
 /// A function with one number of parameters.
 pub struct Procedure {
@@ -44,11 +48,14 @@ pub fn procedures(functions: impl Iterator<Item = &'static Function>) -> Vec<Pro
         is_variadic: false,
         volatility: of.volatility,
     });
+    let functions = functions
+        .chain(bound::FUNCTIONS.iter())
+        .chain(bound::WINDOW_FUNCTIONS.iter());
     let named = functions.filter(|function| {
-        function
-            .name
-            .starts_with(|first: char| first.is_ascii_lowercase())
-            && handler_oid(function.name).is_none()
+        let name = function.name;
+        (name.starts_with(|first: char| first.is_ascii_lowercase())
+            || name.starts_with(STANDARD_PREFIX))
+            && handler_oid(name).is_none()
     });
     let forms = named.flat_map(|function| {
         let count = function.parameter_lists().count();
@@ -86,6 +93,7 @@ impl Procedure {
     pub fn schema<'d>(&self, d: &'d Directory) -> Option<&'d str> {
         match self.extension {
             Some(name) => Some(&d.extension(name)?.name.schema),
+            None if self.name.starts_with(STANDARD_PREFIX) => Some(INFORMATION_SCHEMA),
             None => Some(PG_CATALOG),
         }
     }
@@ -97,10 +105,7 @@ impl Procedure {
 
     /// Whether its schema is searched.
     pub fn is_visible(&self, d: &Directory) -> bool {
-        self.extension.is_none_or(|name| {
-            d.extension(name)
-                .is_some_and(|of| d.is_visible(&of.name, |_| false))
-        })
+        self.schema(d).is_some_and(|schema| d.searches(schema))
     }
 
     /// The row in `pg_depend` that makes it a member of its extension, so that `pg_dump` leaves it out.
@@ -190,7 +195,10 @@ impl Procedure {
         let types = inputs
             .iter()
             .map(|of| of.0)
-            .chain(outputs.iter().map(|of| of.1.oid()));
+            .chain(outputs.iter().map(|of| match of.1 {
+                Type::Unknown => Declared::Element.oid(),
+                ty => ty.oid(),
+            }));
         let mode = |number| {
             if self.is_variadic && number == inputs.len() {
                 "v"
@@ -216,16 +224,20 @@ impl Procedure {
     /// Its row in `pg_proc`.
     #[rustfmt::skip]
     pub fn row(&self, d: &Directory) -> Vec<Datum> {
-        let Procedure { oid, name, function, extension, parameters, result, is_variadic, volatility } = self;
-        let schema = extension.and_then(|name| d.extension(name)).map_or(CATALOG_SCHEMA, |of| d.schema_oid(&of.name));
+        let Procedure { oid, name, function, parameters, result, is_variadic, volatility, .. } = self;
+        let schema = match self.schema(d) {
+            None | Some(PG_CATALOG) => CATALOG_SCHEMA,
+            Some(schema) => d.schema_oid(&d.settings.path.name(schema, name)),
+        };
         let repeated = parameters.last().filter(|_| *is_variadic).map_or(0, |last| last.0);
-        let (is_aggregate, is_strict) = (self.is_aggregate(), self.is_strict());
+        let is_window = function.is_some_and(|own| bound::WINDOW_FUNCTIONS.contains(own));
+        let (kind, is_strict) = (if self.is_aggregate() { "a" } else if is_window { "w" } else { "f" }, self.is_strict());
         let parallel = if function.is_some() && *volatility == "v" { "u" } else { "s" };
         let types = Datum::vector(Type::OidVector, parameters.iter().map(|(oid, _)| i64::from(*oid)));
         let [all_types, modes, names] = self.all_parameters();
         row![
             oid, name, schema, OWNER, INTERNAL_LANGUAGE, 1_f32, if self.returns_set() { 1000_f32 } else { 0_f32 },
-            repeated, handler(""), if is_aggregate { "a" } else { "f" }, false, false, is_strict, self.returns_set(), volatility, parallel,
+            repeated, handler(""), kind, false, false, is_strict, self.returns_set(), volatility, parallel,
             parameters.len(), 0, result.0, types, all_types, modes, names, (), (), name, (), (), (),
             self.rights(d).and_then(|rights| d.acl_of(rights)),
         ]
