@@ -1,0 +1,10 @@
+from pathlib import Path
+
+SERVER_MODE = False
+DATA_DIR = str(Path.home() / "pgadmin")
+UPGRADE_CHECK_ENABLED = False
+LLM_ENABLED = False
+AUTO_DISCOVER_SERVERS = False
+MASTER_PASSWORD_REQUIRED = False
+USE_OS_SECRET_STORAGE = False
+WTF_CSRF_CHECK_DEFAULT = False
