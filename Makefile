@@ -146,6 +146,7 @@ test-power: debug-engine etcd disk-tools ## CUTS=n simulated power cuts for each
 test-apps: setup postgres mysql $(VENV)/.lock ## Real applications on PostgreSQL or MySQL and on ours; a full run rewrites the compatibility page; ONLY="rails django:schema"
 	-@$(MAKE) --no-print-directory pgvector
 	$(PY) -m tests.apps $(or $(ONLY),--timed --publish)
+	$(if $(ONLY),,$(PY) -m tests.apps.aws_driver)
 
 SIM_PROFILE ?= debug
 SIM = target/$(SIM_PROFILE)/aurora-sim $(if $(KIND),--kind $(KIND))
