@@ -32,7 +32,7 @@ OFFLINE = {
     "AWS_XRAY_SDK_ENABLED": "false",
     "OTEL_SDK_DISABLED": "true",
 }
-# It is told neither the dialect nor the second address.
+# It is not told the second address.
 CLIENT = """
 import os, sys, psycopg
 from aws_advanced_python_wrapper import AwsWrapperConnection
@@ -41,6 +41,7 @@ from aws_advanced_python_wrapper.errors import FailoverSuccessError
 connection = AwsWrapperConnection.connect(
     psycopg.Connection.connect, host="127.0.0.11", port=int(sys.argv[1]), user="admin", dbname="aurora",
     autocommit=True, plugins="failover_v2", cluster_instance_host_pattern="127.0.0.?", enable_telemetry=False,
+    wrapper_dialect="aurora-pg",
 )
 
 def write():

@@ -5,7 +5,6 @@ import uuid
 import aurora_engine as au
 from tests.support import PATIENCE_S, eventually
 
-IS_AURORA = "SELECT setting LIKE '%aurora_stat_utils%' FROM pg_settings WHERE name = 'rds.extensions'"
 IDENTITY = "SELECT aurora_db_instance_identifier(), pg_is_in_recovery()"
 TOPOLOGY = """
     SELECT server_id, session_id = 'MASTER_SESSION_ID' FROM aurora_replica_status()
@@ -22,9 +21,13 @@ def topology(source):
 
 
 def test_a_single_instance_is_the_writer(db):
-    assert db.sql(IS_AURORA).to_list() == [(True,)]
     assert identity(db) == (db.instances[0], False)
     assert topology(db) == {db.instances[0]: True}
+
+
+def test_no_setting_makes_a_tool_take_the_server_for_amazons(db):
+    # Such a tool would read a table in parallel without a shared snapshot.
+    assert db.sql("SELECT name FROM pg_settings WHERE name LIKE 'rds%'").to_list() == []
 
 
 def test_the_replicas_of_one_process_know_who_they_are():

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::text_search::{BuiltIn, DEFAULT_SETTINGS, SearchSettings};
-use aurora_datum::{Encoding, Error, Extension, IntervalStyle, Result, SqlState, Zone};
+use aurora_datum::{Encoding, Error, IntervalStyle, Result, SqlState, Zone};
 use aurora_runtime::PqMode;
 use aurora_sql_catalog::AccessPaths;
 use aurora_sql_syntax::error::fail;
@@ -89,10 +89,6 @@ impl Settings {
             "TimeZone" => self.zone.name(),
             "in_hot_standby" => on_or_off(self.is_standby),
             "is_superuser" => on_or_off(self.shows_superuser),
-            "rds.extensions" => {
-                let names = Vec::from_iter(Extension::ALL.iter().map(|of| of.name));
-                &format!("aurora_stat_utils, {}", names.join(", "))
-            }
             "search_path" => &self.path.text,
             "role" => self
                 .identity
