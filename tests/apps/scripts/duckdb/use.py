@@ -27,14 +27,13 @@ for pages in (1000, 3):
         show(f"SELECT count(*), count(DISTINCT n), sum(n) FROM pg.{table}")
         show(f"SELECT count(*) FROM pg.{table} WHERE n BETWEEN 10 AND 2000")
 
-# A change reads `ctid` in binary, which has no room for other keys than these.
-for table in ["dense", "keyless", "fresh"]:
-    show(f"UPDATE pg.{table} SET n = -n WHERE n % 100 = 1")
-    show(f"DELETE FROM pg.{table} WHERE n % 100 = 2")
-    show(f"SELECT count(*), sum(n) FROM pg.{table}")
-
 db.execute("CREATE TABLE pg.copied AS SELECT range AS id, 'row ' || range AS body FROM range(1000)")
 show("INSERT INTO pg.kinds (id, tags, mood) VALUES (3, ['c'], 'sad')")
 show("SELECT count(*), max(body) FROM pg.copied")
 show("FROM postgres_query('pg', 'SELECT id, mood FROM kinds ORDER BY id')")
 db.execute("DROP TABLE pg.copied")
+
+for table in ["dense", "keyless", "fresh", "sparse", "named", "paired", "random_keys"]:
+    show(f"UPDATE pg.{table} SET n = -n WHERE n % 100 = 1")
+    show(f"DELETE FROM pg.{table} WHERE n % 100 = 2")
+    show(f"SELECT count(*), sum(n) FROM pg.{table}")
