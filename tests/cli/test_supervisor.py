@@ -76,8 +76,11 @@ def test_the_cluster_endpoint_reaches_the_writer_and_the_reader_endpoint_balance
     assert "\nAuroraReplicaLagMaximum " in get(f"{served.http_url}/metrics")[1]
 
 
-def test_a_cancel_request_finds_its_connection_on_another_replica(served):
-    with connect(served.reader_url) as connection, ThreadPoolExecutor(1) as pool:
+@pytest.mark.parametrize("protocol", [{}, {"max_protocol_version": "3.2"}], ids=["short key", "long key"])
+def test_a_cancel_request_finds_its_connection_on_another_replica(served, protocol):
+    if protocol and psycopg.pq.version() < 180_000:
+        pytest.skip("libpq is older than 18")
+    with connect(served.reader_url, **protocol) as connection, ThreadPoolExecutor(1) as pool:
         sleeping = pool.submit(connection.execute, f"SELECT pg_sleep({PATIENCE_S})")
         while not sleeping.done():
             # The replicas take turns, so this goes to the other one, and the next connection to this one.

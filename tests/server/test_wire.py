@@ -109,12 +109,6 @@ def test_a_bad_start_is_refused(served_module, data, answer):
         assert wire.ask(data)[-1] == answer
 
 
-def test_a_later_version_of_the_protocol_is_talked_down(served_module):
-    with Wire(served_module.port, log_in=False) as wire:
-        answers = wire.ask(startup(version=3 << 16 | 2, **{"_pq_.option": "1"}))
-        assert (answers[0], answers[-1]) == ("v", "Z I")
-
-
 def test_statements_cannot_execute_each_other(wire):
     wire.ask(parse("select 1", "b"), parse("execute b", "a"), message("C", b"S", "b"), parse("execute a", "b"), SYNC)
     assert wire.ask(query("execute a")) == ["ERROR 0A000", "Z I"]

@@ -24,6 +24,7 @@ _CLIENT_S = 5.0
 _CLIENTS_AT_ONCE = 32
 _STARTUP_BYTES_MAX = 10_000
 _SSL_REQUEST, _GSS_REQUEST = (struct.pack("!II", 8, code) for code in (80877103, 80877104))
+_TLS_HANDSHAKE = b"\x16"
 _SERVER_ISNT_AVAILABLE = 3168
 
 
@@ -74,6 +75,7 @@ def _tls_context(cert: str, key: str | None) -> SSLContext:
     import ssl  # noqa: PLC0415 - few starts are long enough to need it
 
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.set_alpn_protocols(["postgresql"])
     # With unusable files the handshakes fail, and the server itself reports why. The password prevents a prompt.
     with suppress(OSError):
         context.load_cert_chain(cert, key, password=b"")
@@ -85,6 +87,9 @@ def _refuse(client: socket.socket, is_mysql: bool, tls: SSLContext | None) -> No
         client.settimeout(_CLIENT_S)
         if is_mysql:
             _refuse_mysql(client)
+        elif tls is not None and client.recv(1, socket.MSG_PEEK) == _TLS_HANDSHAKE:
+            with tls.wrap_socket(client, server_side=True) as secured:
+                _refuse_postgres(secured, None)
         else:
             _refuse_postgres(client, tls)
 

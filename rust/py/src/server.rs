@@ -122,7 +122,10 @@ impl Listener {
             Event::Log(Level::Debug, line) => ("log", 10, line),
             Event::Log(Level::Warning, line) => ("log", 30, line),
             Event::Log(Level::Error, line) => ("log", 40, line),
-            Event::Cancel { id, secret } => ("cancel", id, format!("{secret:08x}")),
+            Event::Cancel { id, secret } => {
+                let digits = secret.iter().map(|byte| format!("{byte:02x}"));
+                ("cancel", id, Vec::from_iter(digits).concat())
+            }
         })
     }
 
@@ -138,8 +141,10 @@ impl Listener {
 
     /// Carries out a request to cancel that another instance has received.
     fn cancel(&self, process_id: i32, secret: &str) {
-        if let Ok(secret) = u32::from_str_radix(secret, 16) {
-            self.0.cancel(process_id, secret);
+        let byte = |at: usize| u8::from_str_radix(secret.get(at..at + 2)?, 16).ok();
+        let bytes: Option<Vec<u8>> = (0..secret.len()).step_by(2).map(byte).collect();
+        if let Some(secret) = bytes {
+            self.0.cancel(process_id, &secret);
         }
     }
 

@@ -32,9 +32,14 @@ impl Config {
     }
 }
 
+/// The name of PostgreSQL's protocol in a TLS handshake.
+pub(crate) const POSTGRES_ALPN: &[u8] = b"postgresql";
+
 /// A certificate with its key.
 pub struct Tls {
     pub(crate) config: Arc<ServerConfig>,
+    /// The same for PostgreSQL's clients, which must not ask for another protocol than [`POSTGRES_ALPN`].
+    pub(crate) postgres_config: Arc<ServerConfig>,
     /// It binds a login to the certificate.
     pub(crate) scram: ScramServerAuth,
 }
@@ -69,8 +74,11 @@ impl Tls {
             .map_err(|error| error.to_string())?
             .with_no_client_auth()
             .with_cert_resolver(Arc::new(identity));
+        let mut postgres_config = config.clone();
+        postgres_config.alpn_protocols = vec![POSTGRES_ALPN.to_vec()];
         Ok(Tls {
             config: Arc::new(config),
+            postgres_config: Arc::new(postgres_config),
             scram,
         })
     }

@@ -113,7 +113,7 @@ impl Server {
     }
 
     /// Carries out an [`Event::Cancel`] of another server.
-    pub fn cancel(&self, id: i32, secret: u32) {
+    pub fn cancel(&self, id: i32, secret: &[u8]) {
         self.shared.cancel(id, secret);
     }
 

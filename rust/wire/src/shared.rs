@@ -45,7 +45,7 @@ pub enum Event {
         /// The connection's process id.
         id: i32,
         /// Its secret.
-        secret: u32,
+        secret: Vec<u8>,
     },
 }
 
@@ -74,6 +74,12 @@ pub(crate) fn random<const N: usize>() -> Result<[u8; N]> {
     }
 }
 
+/// Its time does not tell where the two differ.
+fn is_same_secret(own: &[u8], given: &[u8]) -> bool {
+    let difference = own.iter().zip(given).fold(0, |bits, (a, b)| bits | (a ^ b));
+    own.len() == given.len() && std::hint::black_box(difference) == 0
+}
+
 /// The handle that serves a connection.
 pub(crate) struct Backend {
     pub database: Arc<SqlDatabase>,
@@ -89,8 +95,8 @@ impl Backend {
 
 #[derive(Default)]
 struct State {
-    /// Each with its secret.
-    connections: FxHashMap<i32, (Arc<Activity>, u32)>,
+    /// Each with the secret that cancels its statements, once it has one.
+    connections: FxHashMap<i32, (Arc<Activity>, Option<Vec<u8>>)>,
     /// The ids of those that have not logged in, oldest first.
     starting: BTreeMap<u64, i32>,
     logged_in: usize,
@@ -136,7 +142,6 @@ pub(crate) struct Place {
     pub server: Arc<Shared>,
     pub backend: Arc<Backend>,
     pub activity: Arc<Activity>,
-    pub secret: u32,
     number: u64,
     is_logged_in: bool,
 }
@@ -185,16 +190,15 @@ impl Shared {
         };
         let mut activity = Activity::new(id, peer, wake);
         activity.is_relayed = is_relayed;
-        let (activity, secret) = (Arc::new(activity), u32::from_ne_bytes(random()?));
+        let activity = Arc::new(activity);
         let number = state.next_auto_value;
         state.next_auto_value += 1;
-        state.connections.insert(id, (activity.clone(), secret));
+        state.connections.insert(id, (activity.clone(), None));
         state.starting.insert(number, id);
         Ok(Place {
             server: self.clone(),
             backend: self.backend(),
             activity,
-            secret,
             number,
             is_logged_in: false,
         })
@@ -232,10 +236,12 @@ impl Shared {
     }
 
     /// Cancels the statement of a connection if the secret is right. Returns false if there is no such connection.
-    pub fn cancel(&self, id: i32, given: u32) -> bool {
+    pub fn cancel(&self, id: i32, given: &[u8]) -> bool {
         let state = self.state.lock();
         let found = state.connections.get(&id);
-        if let Some((activity, _)) = found.filter(|(_, secret)| *secret == given) {
+        if let Some((activity, Some(secret))) = found
+            && is_same_secret(secret, given)
+        {
             activity.send(Signal::Cancel);
         }
         found.is_some()
@@ -300,6 +306,19 @@ impl Place {
         state.logged_in += 1;
         self.is_logged_in = true;
         Ok(())
+    }
+
+    /// Lets the requests to cancel that have this secret reach the connection.
+    pub fn set_secret(&self, secret: &[u8]) {
+        if let Some((_, own)) = self
+            .server
+            .state
+            .lock()
+            .connections
+            .get_mut(&self.activity.id)
+        {
+            *own = Some(secret.to_vec());
+        }
     }
 
     /// Logs a line about the connection. A client's text cannot forge another line.

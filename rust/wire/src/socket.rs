@@ -11,7 +11,7 @@ use aurora_sql::{Activity, Encryption, Signal, Transport};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::{RecvFlags, SendFlags, recv, send};
-use rustls::{ServerConnection, Stream};
+use rustls::{ServerConfig, ServerConnection, Stream};
 
 use crate::compression::{Codec, Compression};
 use crate::config::Tls;
@@ -248,10 +248,46 @@ impl Socket {
 
     /// The handshake happens in the next read.
     pub fn start_tls(&mut self, identity: Arc<Tls>) -> Result<()> {
-        let tls = ServerConnection::new(identity.config.clone())
-            .map_err(|error| self.lost(&io::Error::other(error)))?;
-        (self.tls, self.identity) = (Some(Box::new(tls)), Some(identity));
-        Ok(())
+        self.begin_handshake(identity.config.clone(), identity, &[])
+    }
+
+    /// The same for a client of PostgreSQL. `hello` is what has been read of the handshake.
+    pub fn start_postgres_tls(&mut self, identity: Arc<Tls>, hello: &[u8]) -> Result<()> {
+        self.begin_handshake(identity.postgres_config.clone(), identity, hello)
+    }
+
+    fn begin_handshake(
+        &mut self,
+        config: Arc<ServerConfig>,
+        identity: Arc<Tls>,
+        mut hello: &[u8],
+    ) -> Result<()> {
+        let tls =
+            ServerConnection::new(config).map_err(|error| self.lost(&io::Error::other(error)))?;
+        self.identity = Some(identity);
+        let tls = self.tls.insert(Box::new(tls));
+        let mut fed: io::Result<()> = Ok(());
+        while !hello.is_empty() && fed.is_ok() {
+            fed = match tls.read_tls(&mut hello) {
+                Ok(0) => Err(ErrorKind::UnexpectedEof.into()),
+                Ok(_) => tls
+                    .process_new_packets()
+                    .map(drop)
+                    .map_err(io::Error::other),
+                Err(error) => Err(error),
+            };
+        }
+        if fed.is_err() {
+            // The alert tells the client why, and nothing may follow it.
+            let _ = tls.write_tls(&mut self.tcp);
+            self.is_broken = true;
+        }
+        fed.map_err(|error| self.lost(&error))
+    }
+
+    /// The protocol on which the handshake has agreed.
+    pub fn application_protocol(&self) -> Option<&[u8]> {
+        self.tls.as_ref()?.alpn_protocol()
     }
 
     /// Shows the server's address and the encryption in the connection's activity. Call it after the handshake.

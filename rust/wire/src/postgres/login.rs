@@ -12,19 +12,38 @@ use ring::hmac;
 use super::incoming::{decode, word};
 use super::outgoing::Authentication;
 use super::peer::Peer;
+use crate::config::POSTGRES_ALPN;
 use crate::incoming::{LOGIN_BYTES_MAX, violation};
-use crate::shared::{Event, Level, Place, Shared};
+use crate::shared::{Event, Level, Place, Shared, random};
 
-const VERSION: u32 = 3 << 16;
+/// The newest version that the server speaks, 3.2. It differs from 3.0 only in its longer secret for cancels.
+const VERSION: u32 = (3 << 16) | 2;
+const OLDEST_VERSION: u32 = 3 << 16;
+const SECRET_BYTES: usize = 32;
+const OLD_SECRET_BYTES: usize = 4;
+/// The longest secret that the protocol allows.
+const SECRET_BYTES_MAX: usize = 256;
+/// The first byte of a TLS handshake. No message of the start-up is long enough to begin with it.
+const TLS_HANDSHAKE: u8 = 0x16;
 const CANCEL_REQUEST: u32 = 80_877_102;
 const INVALID_PASSWORD: SqlState = SqlState("28P01");
 const SCRAM: &str = "SCRAM-SHA-256";
 const SCRAM_WITH_BINDING: &str = "SCRAM-SHA-256-PLUS";
 
+/// What a client's start-up message has settled.
+struct Opening {
+    version: u32,
+    parameters: BTreeMap<String, String>,
+}
+
 /// Returns `None` for a connection that only cancels another's statement.
 pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> {
     let server = place.server.clone();
-    let Some(mut parameters) = start(&server, peer)? else {
+    let Some(Opening {
+        version,
+        mut parameters,
+    }) = start(&server, peer)?
+    else {
         return Ok(None);
     };
     let claimed = |name: &str| {
@@ -83,7 +102,13 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
         },
     )?;
     session.attach(&peer.activity, &settings(parameters)?, peer)?;
-    peer.out().key(peer.activity.id, place.secret);
+    let secret: [u8; SECRET_BYTES] = random()?;
+    let secret = match version {
+        VERSION => &secret[..],
+        _ => &secret[..OLD_SECRET_BYTES],
+    };
+    place.set_secret(secret);
+    peer.out().key(peer.activity.id, secret);
     place.log(
         Level::Debug,
         format_args!("user {user} has connected to database {database}"),
@@ -91,22 +116,45 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
     Ok(Some(session))
 }
 
-/// Settles the encryption and the protocol's version, and returns the client's parameters.
-fn start(server: &Shared, peer: &Peer) -> Result<Option<BTreeMap<String, String>>> {
+/// Begins TLS if the client has begun its handshake without asking. Returns whether it has.
+fn start_direct_tls(server: &Shared, peer: &Peer) -> Result<bool> {
+    if peer.peek()? != TLS_HANDSHAKE {
+        return Ok(false);
+    }
+    let Some(tls) = server.config.current_tls() else {
+        return Err(violation(
+            "the client has begun TLS, but the server has no certificate",
+        ));
+    };
+    let hello = peer.incoming.borrow_mut().bytes.split();
+    peer.socket.borrow_mut().start_postgres_tls(tls, &hello)?;
+    peer.peek()?;
+    // Without it, a client that means another protocol could be led here.
+    match peer.socket.borrow().application_protocol() {
+        Some(POSTGRES_ALPN) => Ok(true),
+        _ => Err(violation(
+            "direct TLS needs the ALPN protocol \"postgresql\"",
+        )),
+    }
+}
+
+/// Settles the encryption and the protocol's version.
+fn start(server: &Shared, peer: &Peer) -> Result<Option<Opening>> {
+    let is_direct = start_direct_tls(server, peer)?;
     let (mut may_ask_tls, mut may_ask_gss) = (true, true);
     loop {
         let (mut socket, mut incoming) = (peer.socket.borrow_mut(), peer.incoming.borrow_mut());
         let mut frame = incoming.first_frame(&mut socket)?;
-        match [4, 8, 12].map(|offset| word(&frame, offset)) {
+        match [4, 8].map(|offset| word(&frame, offset)) {
             _ if SslRequest::is_ssl_request_packet(&frame) && std::mem::take(&mut may_ask_tls) => {
                 // Someone on the way could have added them, and they would pass for encrypted.
                 if !incoming.is_empty() {
                     return Err(violation("unencrypted data follows the request for TLS"));
                 }
-                match server.config.current_tls() {
+                match server.config.current_tls().filter(|_| !is_direct) {
                     Some(tls) => {
                         socket.write(b"S")?;
-                        socket.start_tls(tls)?;
+                        socket.start_postgres_tls(tls, &[])?;
                     }
                     None => socket.write(b"N")?,
                 }
@@ -116,15 +164,17 @@ fn start(server: &Shared, peer: &Peer) -> Result<Option<BTreeMap<String, String>
             {
                 socket.write(b"N")?
             }
-            [Some(CANCEL_REQUEST), Some(id), Some(secret)] => {
-                let id = id.cast_signed();
-                if !server.cancel(id, secret) {
+            [Some(CANCEL_REQUEST), Some(id)] => {
+                let (id, secret) = (id.cast_signed(), frame[12..].to_vec());
+                if secret.len() <= SECRET_BYTES_MAX && !server.cancel(id, &secret) {
                     server.tell(Event::Cancel { id, secret });
                 }
                 return Ok(None);
             }
             [Some(version), ..] if version >> 16 == VERSION >> 16 => {
                 let is_text = str::from_utf8(&frame[8..]).is_ok();
+                // The decoder knows only some of the versions.
+                frame[4..8].copy_from_slice(&OLDEST_VERSION.to_be_bytes());
                 let startup = Startup::decode(&mut frame, &DecodeContext::default())
                     .ok()
                     .flatten()
@@ -137,11 +187,14 @@ fn start(server: &Shared, peer: &Peer) -> Result<Option<BTreeMap<String, String>
                     .keys()
                     .filter(|name| is_extension(name))
                     .collect();
-                if version != VERSION || !extensions.is_empty() {
-                    peer.out().negotiate(VERSION, &extensions);
+                if version > VERSION || !extensions.is_empty() {
+                    peer.out().negotiate(version.min(VERSION), &extensions);
                 }
                 parameters.retain(|name, _| !is_extension(name));
-                return Ok(Some(parameters));
+                return Ok(Some(Opening {
+                    version: version.min(VERSION),
+                    parameters,
+                }));
             }
             _ => {
                 return Err(violation(

@@ -89,7 +89,7 @@ impl Outgoing {
         });
     }
 
-    /// Tells a client of a later version to use this one, and which of its options are unknown.
+    /// Tells a client which version to use, and which of its options are unknown.
     pub fn negotiate(&mut self, version: u32, options: &[&String]) {
         let encoding = self.encoding;
         self.message(b'v', |out| {
@@ -101,10 +101,10 @@ impl Outgoing {
         });
     }
 
-    pub fn key(&mut self, id: i32, secret: u32) {
+    pub fn key(&mut self, id: i32, secret: &[u8]) {
         self.message(b'K', |out| {
             out.put_i32(id);
-            out.put_u32(secret);
+            out.put_slice(secret);
         });
     }
 
