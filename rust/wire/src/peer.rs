@@ -8,7 +8,9 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_memory::without_large_stack;
 use aurora_runtime::with_wakeups;
 use aurora_session::{Actor, Awaited, Waiting};
-use aurora_sql::{Activity, Host, Session, Signal, TransactionStatus, statement_timeout};
+use aurora_sql::{
+    Activity, Host, Session, Signal, TRANSACTION_TIMEOUT, TransactionStatus, statement_timeout,
+};
 
 use crate::incoming::Incoming;
 use crate::socket::{Socket, before_long_wait, terminated};
@@ -226,6 +228,7 @@ impl<O> Peer<O> {
             SqlState::CONNECTION_FAILURE,
             SqlState::CONNECTION_DOES_NOT_EXIST,
             SqlState::ADMIN_SHUTDOWN,
+            TRANSACTION_TIMEOUT,
         ];
         self.is_out_of_step.get() || states.contains(&error.state())
     }

@@ -63,4 +63,4 @@ pub use aurora_sql_system::settings::{LoggedSettings, MYSQL_VERSION};
 pub use session::install_sql_calls;
 pub use session::{BinaryLog, CallResult, ClientFiles, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
-pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
+pub use session::{Portal, PreparedStatement, RESULT_CHANGED, TRANSACTION_TIMEOUT};

@@ -169,6 +169,9 @@ impl Connection<'_> {
     }
 
     fn timeout(&self) -> Error {
+        if let Err(error) = self.session.check_transaction_timeout() {
+            return error;
+        }
         let (state, limit) = match self.session.status() {
             TransactionStatus::Idle => ("57P05", "idle-session"),
             _ => ("25P03", "idle-in-transaction"),

@@ -28,6 +28,11 @@ const REPORTED: [&str; 13] = [
     "standard_conforming_strings",
 ];
 
+#[inline]
+fn shorter(one: Option<Duration>, other: Option<Duration>) -> Option<Duration> {
+    one.into_iter().chain(other).min()
+}
+
 impl Session {
     /// Gives the session a client on the network, with the settings that it asks for. `RESET` returns to these.
     pub fn attach(
@@ -126,7 +131,10 @@ impl Session {
     pub fn idle_timeout(&self) -> Option<Duration> {
         match self.is_in_block() {
             _ if self.settings.is_mysql() => self.settings.mysql.idle_timeout,
-            true => self.settings.idle_in_transaction_timeout,
+            true => shorter(
+                self.settings.idle_in_transaction_timeout,
+                self.block_time_left(),
+            ),
             false => self.settings.idle_session_timeout,
         }
     }
@@ -146,7 +154,11 @@ impl Session {
     /// How long a query may take, with the time that its client needs to read the rows.
     #[inline]
     pub fn query_timeout(&self) -> Option<Duration> {
-        (self.settings.mysql.query_timeout).or(self.settings.statement_timeout)
+        let own = (self.settings.mysql.query_timeout).or(self.settings.statement_timeout);
+        shorter(
+            own,
+            self.block_time_left().or(self.settings.transaction_timeout),
+        )
     }
 
     /// See [`aurora_session::Transaction::yield_memory`].

@@ -217,7 +217,11 @@ impl Session {
             true => in_default_syntax(request.text, self.sql_mode()),
             false => request.text.into(),
         };
-        let outcome = self.measured([&*text; 2], |session| session.run_uncounted(request));
+        let outcome = self.within_transaction_timeout(request.host, |session, host| {
+            session.measured([&*text; 2], |session| {
+                session.run_uncounted(Request { host, ..request })
+            })
+        });
         // A server records the refusals of its clients.
         if let (Err(error), None) = (&outcome, self.settings.activity()) {
             self.settings
@@ -300,6 +304,7 @@ impl Session {
     }
 
     pub(super) fn prepare_commit(&mut self, host: &dyn Host) -> Result<()> {
+        self.check_transaction_timeout()?;
         self.hold_cursors(host)?;
         if self.begun().is_some() {
             self.settings.apply_memory_limit();
@@ -532,6 +537,7 @@ impl Session {
             block.is_implicit &= is_implicit;
         } else {
             self.block = Some(self.new_block(self.database.now_us()?, is_implicit));
+            self.start_transaction_timer();
         }
         Ok(())
     }

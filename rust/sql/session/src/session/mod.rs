@@ -16,7 +16,7 @@
 //! | `database` | what sessions share, and how a transaction begins and commits |
 //! | `planning` | the kind of a statement, and its plan |
 //! | `running`, `autocommit`, `schema_change` | runs single statements |
-//! | `connection` | transaction blocks |
+//! | `connection`, `transaction_timeout` | transaction blocks, and their time limit |
 //! | `committing` | a commit whose wait is left to the server |
 //! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
 //! | `statements`, `cursor`, `portals`, `locked_rows` | prepared statements and cursors |
@@ -63,6 +63,7 @@ mod schema_change;
 mod sharing;
 mod statements;
 mod temporary;
+mod transaction_timeout;
 mod triggers;
 mod upgrade;
 mod usable_indexes;
@@ -77,3 +78,4 @@ pub use portals::Portal;
 pub use request::{ClientFiles, Parameter, RESULT_CHANGED, Request};
 pub use routines::install_sql_calls;
 pub use statements::PreparedStatement;
+pub use transaction_timeout::TRANSACTION_TIMEOUT;

@@ -218,13 +218,15 @@ impl Session {
 
     /// Runs a statement, sends its rows as text, and returns its command tag.
     pub fn query(&mut self, text: &str, host: &dyn Host, client: &dyn Client) -> Result<String> {
-        // Both attempts at a plan count towards one timeout.
-        let timed = self.timed(Request::new(text, &[], host));
-        let outcome = timed.watch(|| self.start_query(text, host, client))?;
-        match self.is_committing() {
-            true => Ok(self.hold(HeldAnswer::Query(outcome))),
-            false => self.send_result(outcome, host, client),
-        }
+        self.within_transaction_timeout(host, |session, host| {
+            // Both attempts at a plan count towards one timeout.
+            let timed = session.timed(Request::new(text, &[], host));
+            let outcome = timed.watch(|| session.start_query(text, host, client))?;
+            match session.is_committing() {
+                true => Ok(session.hold(HeldAnswer::Query(outcome))),
+                false => session.send_result(outcome, host, client),
+            }
+        })
     }
 
     /// Keeps an answer for [`Session::answer_after_commit`], and returns an empty tag in its place.
@@ -337,16 +339,18 @@ impl Session {
         } else {
             Reading::AtOnce
         };
-        let request = Request {
-            client: Some(client),
-            reading,
-            ..Request::new("", &[], host)
-        };
-        let started = self.start_portal(name, request)?;
-        match self.is_committing() {
-            true => Ok(Some(self.hold(HeldAnswer::Portal(started, limit)))),
-            false => self.send_part(started, limit, host, client),
-        }
+        self.within_transaction_timeout(host, |session, host| {
+            let request = Request {
+                client: Some(client),
+                reading,
+                ..Request::new("", &[], host)
+            };
+            let started = session.start_portal(name, request)?;
+            match session.is_committing() {
+                true => Ok(Some(session.hold(HeldAnswer::Portal(started, limit)))),
+                false => session.send_part(started, limit, host, client),
+            }
+        })
     }
 
     #[inline]

@@ -206,6 +206,8 @@ pub struct SessionState {
     pub cursors: Mutex<FxHashMap<String, Weak<CurrentRows>>>,
     pub random: Arc<SeededRandom>,
     pub mysql: Mutex<MySqlState>,
+    /// When `transaction_timeout` ends the last transaction that has had that limit.
+    pub transaction_deadline: Mutex<Option<std::time::Instant>>,
     /// What the session shares with its routines. A higher layer knows the type.
     pub routines: OnceLock<Arc<dyn Any + Send + Sync>>,
     /// With their size.

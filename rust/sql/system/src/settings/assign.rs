@@ -77,6 +77,7 @@ impl Settings {
         };
         let text: &str = match definition.name {
             "statement_timeout" => &timeout(self.statement_timeout),
+            "transaction_timeout" => &timeout(self.transaction_timeout),
             "lock_timeout" => &timeout(self.lock_timeout),
             "idle_in_transaction_session_timeout" => &timeout(self.idle_in_transaction_timeout),
             "idle_session_timeout" => &timeout(self.idle_session_timeout),
@@ -170,6 +171,7 @@ impl Settings {
             }
             "application_name" => value.clone_into(&mut self.application_name),
             "statement_timeout" => self.statement_timeout = timeout(),
+            "transaction_timeout" => self.transaction_timeout = timeout(),
             "lock_timeout" => self.lock_timeout = timeout(),
             "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
             "idle_session_timeout" => self.idle_session_timeout = timeout(),

@@ -22,6 +22,7 @@ pub use audit::refusal_reason;
 pub use definitions::{Definition, IDENTITY, canonical_name};
 pub(crate) use mysql::MySqlSettings;
 pub use mysql::{LoggedSettings, MYSQL_VERSION, SystemVariable, TableLock, unsigned};
+pub use values::parse_number;
 
 use crate::client::{Activities, Notice, SessionState};
 
@@ -55,6 +56,7 @@ pub struct Settings {
     pub zone: Zone,
     pub styles: Styles,
     pub statement_timeout: Option<Duration>,
+    pub transaction_timeout: Option<Duration>,
     pub lock_timeout: Option<Duration>,
     /// `None` uses the cluster's mode.
     pub parallel_query: Option<PqMode>,
@@ -137,6 +139,7 @@ impl Default for Settings {
             zone: Zone::utc(),
             styles: Styles::default(),
             statement_timeout: None,
+            transaction_timeout: None,
             lock_timeout: None,
             parallel_query: None,
             batch_mode: BatchMode::On,

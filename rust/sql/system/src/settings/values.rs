@@ -47,7 +47,7 @@ fn family(unit: &str) -> Option<(Units, f64)> {
 }
 
 /// Reads a number with an optional unit, as a count of `unit`.
-pub(super) fn parse_number(text: &str, unit: &str) -> Option<f64> {
+pub fn parse_number(text: &str, unit: &str) -> Option<f64> {
     let text = text.trim();
     let (digits, written) = text.split_at(text.trim_end_matches(char::is_alphabetic).len());
     let number = digits.trim().parse::<f64>().ok()?;
