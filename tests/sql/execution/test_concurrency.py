@@ -113,6 +113,43 @@ def test_merge_chooses_its_action_for_the_row_that_it_waited_for(db, holder, cha
     assert balances(db) == {1: 101, 3: 100, **after}
 
 
+@pytest.mark.parametrize(
+    ("change", "actions"),
+    [
+        ("UPDATE accounts SET balance = 50 WHERE id = 2", [("UPDATE", 2, 50, 51), ("DELETE", 3, 100, None)]),
+        (
+            "UPDATE accounts SET name = 'other' WHERE id = 2",
+            [("DELETE", 2, 100, None), ("DELETE", 3, 100, None), ("INSERT", 9, None, 1)],
+        ),
+        (
+            "UPDATE accounts SET id = 4, name = 'other' WHERE id = 2",
+            [("DELETE", 3, 100, None), ("DELETE", 4, 100, None), ("INSERT", 9, None, 1)],
+        ),
+        ("UPDATE accounts SET balance = 0 WHERE id = 3", [("UPDATE", 2, 100, 101)]),
+        ("UPDATE accounts SET id = 4 WHERE id = 3", [("UPDATE", 2, 100, 101), ("DELETE", 4, 100, None)]),
+        # PostgreSQL 18.6 also inserts a row here, although no row of the source asks for one.
+        ("DELETE FROM accounts WHERE id = 3", [("UPDATE", 2, 100, 101)]),
+    ],
+)
+def test_merge_by_source_acts_on_the_row_that_it_waited_for(db, holder, change, actions):
+    holder.sql(change)
+    statement = """
+        MERGE INTO accounts USING (VALUES ('a'), ('b')) v (who) ON name = who
+        WHEN MATCHED THEN UPDATE SET balance = balance + 1
+        WHEN NOT MATCHED THEN INSERT VALUES (9, 1, who)
+        WHEN NOT MATCHED BY SOURCE AND balance > 0 THEN DELETE
+        RETURNING merge_action(), id, old.balance, new.balance
+    """
+    rows = run_across_commit(db, holder, statement)
+    assert sorted(rows, key=lambda row: row[1]) == [("UPDATE", 1, 100, 101), *actions]
+
+
+def test_the_old_row_is_the_one_that_was_waited_for(db, holder):
+    holder.sql("UPDATE accounts SET balance = 5 WHERE id = 2")
+    rows = run_across_commit(db, holder, "UPDATE accounts SET balance = 0 RETURNING id, old.balance, new.balance")
+    assert rows == [(1, 100, 0), (2, 5, 0), (3, 100, 0)]
+
+
 @pytest.mark.parametrize("statement", ["TABLE rich FOR UPDATE", "UPDATE rich SET id = id RETURNING *"])
 def test_a_view_is_computed_from_the_row_that_was_waited_for(db, holder, statement):
     db.sql("CREATE VIEW rich AS SELECT id, 2 * balance AS twice FROM accounts WHERE balance > 50")

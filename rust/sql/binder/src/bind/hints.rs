@@ -34,7 +34,7 @@ pub(super) fn with_similar_columns<'r>(
         return error;
     };
     let (mut fewest, mut closest) = (EDITS_MAX, Vec::new());
-    for relation in relations {
+    for relation in relations.filter(|of| of.is_absent.is_none()) {
         let penalty = table
             .last()
             .map_or(0, |table| edits_between(table, &relation.name));

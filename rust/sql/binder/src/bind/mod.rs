@@ -102,8 +102,8 @@ struct Binder<'a> {
     changes: BTreeMap<usize, Change>,
     /// Set while a change through a view is bound.
     changed_view: Option<changing::ChangedView>,
-    /// Set while a change looks for its target, through any views.
-    target_event: Option<TriggerEvent>,
+    /// What a change does. It is set while that looks for its target, through any views.
+    target_events: Option<Vec<TriggerEvent>>,
     tables: Vec<Arc<SqlTable>>,
     partitions: Vec<Arc<PartitionTree>>,
     assumed: Vec<(String, Option<Arc<Table>>)>,
@@ -492,11 +492,6 @@ impl<'a> Binder<'a> {
 
     fn top_query(&mut self, query: &ast::Query) -> Result<Bound> {
         if let Some(change) = query::change_in(query)? {
-            if matches!(change, ast::Statement::Merge(_))
-                && query.with.as_ref().is_some_and(|with| with.recursive)
-            {
-                return syntax_error("WITH RECURSIVE is not supported for MERGE statement");
-            }
             return self.top_with(query.with.as_ref(), |binder| binder.statement(change));
         }
         let tail = query::order::Tail::of(query)?;

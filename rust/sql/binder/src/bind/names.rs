@@ -342,7 +342,7 @@ impl<'a> Binder<'a> {
             ),
             Err(error) => Err(error),
         };
-        self.target_event = None;
+        self.target_events = None;
         let table = table.map_err(|error| self.locate(error, name))?;
         self.note_target(name, &table, view.as_deref())?;
         Ok(table)
@@ -373,7 +373,7 @@ impl<'a> Binder<'a> {
         let (mut table, mut table_oid) = (None, None);
         let (mut rows, target) = match found {
             Found::Table(found) => {
-                self.target_event = None;
+                self.target_events = None;
                 let (rows, slots) = self.table_rows(found.clone(), alias);
                 self.need_to_scan(&found, slots.clone());
                 if !is_populated(found.table()) {

@@ -300,7 +300,7 @@ fn privileges_for(kind: &ChangeKind) -> Vec<Privileges> {
         },
         ChangeKind::Update { .. } => vec![Privileges::UPDATE],
         ChangeKind::Delete { .. } => vec![Privileges::DELETE],
-        ChangeKind::Merge { .. } => kind
+        ChangeKind::Merge(_) => kind
             .actions()
             .into_iter()
             .flat_map(privileges_for)

@@ -83,7 +83,7 @@ fn checked_rows(action: &ChangeKind, is_merged: bool) -> Vec<(CheckedRow, Privil
         ChangeKind::Update { .. } if is_merged => vec![to_update, updated],
         ChangeKind::Update { .. } => vec![updated],
         ChangeKind::Delete { .. } if is_merged => vec![to_delete],
-        ChangeKind::Delete { .. } | ChangeKind::Merge { .. } => Vec::new(),
+        ChangeKind::Delete { .. } | ChangeKind::Merge(_) => Vec::new(),
     }
 }
 
@@ -221,18 +221,19 @@ impl Binder<'_> {
                 ChangeKind::Delete { recheck } => {
                     self.limit_rows(target, &with_select(Privileges::DELETE), recheck)?
                 }
-                ChangeKind::Merge { recheck, .. } => {
-                    self.limit_rows(target, &[Privileges::SELECT], recheck)?
+                ChangeKind::Merge(merge) => {
+                    self.limit_rows(target, &[Privileges::SELECT], &mut merge.recheck)?
                 }
                 ChangeKind::Insert { .. } => {}
             }
-            let is_merged = matches!(kind, ChangeKind::Merge { .. });
+            let is_merged = matches!(kind, ChangeKind::Merge(_));
             for (row, command) in kind
                 .actions()
                 .into_iter()
                 .flat_map(|of| checked_rows(of, is_merged))
             {
-                let commands = if is_merged && row != CheckedRow::Updated {
+                let is_returned = row == CheckedRow::Inserted && !change.returning.is_empty();
+                let commands = if is_merged && row != CheckedRow::Updated && !is_returned {
                     vec![command]
                 } else {
                     with_select(command)

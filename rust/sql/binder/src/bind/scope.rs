@@ -114,6 +114,8 @@ pub(super) struct Relation {
     pub derived: Option<Rc<Derived>>,
     /// In the RETURNING clause of an INSERT: whether the row is new, and was not updated by ON CONFLICT.
     pub is_inserted: Option<Expr>,
+    /// Set for the old and the new row of RETURNING: whether the change has no such row.
+    pub is_absent: Option<Expr>,
 }
 
 /// A record of these columns, with their names.
@@ -138,6 +140,9 @@ impl Relation {
             return Ok(column.expr());
         }
         let record = (self.own_row.clone()).unwrap_or_else(|| row_of(&self.columns));
+        if let Some(is_absent) = &self.is_absent {
+            return Ok(record.null_when(is_absent.clone()));
+        }
         match (&self.table, self.is_optional) {
             (_, false) => Ok(record),
             (Some((table, slots)), true) => {
@@ -171,6 +176,11 @@ impl Scope {
             columns: relation.columns.clone(),
             relations: vec![relation],
         }
+    }
+
+    /// The relations without the old and the new row of RETURNING, which come last.
+    fn unqualified(&self) -> &[Relation] {
+        &self.relations[..self.relations.partition_point(|of| of.is_absent.is_none())]
     }
 
     pub fn extend(&mut self, other: Scope) -> Result<()> {
@@ -255,6 +265,8 @@ pub(super) struct Level {
     pub windows: Vec<Window>,
     pub named_windows: Vec<(String, ast::WindowSpec)>,
     pub set_calls: Vec<SetCall>,
+    /// Set in the RETURNING clause of a MERGE.
+    pub merge_action: Option<Slot>,
     pub mysql: mysql::Names,
 }
 
@@ -458,7 +470,7 @@ impl Binder<'_> {
                     && relation.columns.iter().any(|column| column.name == *name)
             };
             if !self.visible_relations().any(is_stored)
-                && let Some(value) = self.system_column(&scope.relations, name)?
+                && let Some(value) = self.system_column(scope.unqualified(), name)?
             {
                 return Ok(value);
             }

@@ -95,7 +95,7 @@ impl Uses {
             Action::Change(change) => match change.kind {
                 ChangeKind::Insert { .. } => 0,
                 ChangeKind::Update { .. } | ChangeKind::Delete { .. } => 1,
-                ChangeKind::Merge { .. } => return false,
+                ChangeKind::Merge(_) => return false,
             },
             Action::Query(_) => 1,
         };

@@ -15,6 +15,8 @@ pub struct Change {
     pub kind: ChangeKind,
     /// Computed with the target's slots holding the new row, or the deleted one.
     pub returning: Vec<Expr>,
+    /// Set if RETURNING may read `old`, `new` or `merge_action()`.
+    pub images: Option<Box<RowImages>>,
     pub in_turn: Option<InTurn>,
     /// The conditions that CHECK OPTION puts on each new row, with the names of their views. That of MySQL's
     /// `PARTITION (...)` has no name.
@@ -22,6 +24,17 @@ pub struct Change {
     pub policy_checks: Vec<PolicyCheck>,
     /// See [`Change::has_subquery`].
     pub known_subquery: OnceLock<bool>,
+}
+
+/// The slots in which RETURNING finds what has happened to a row.
+#[derive(Clone, Debug)]
+pub struct RowImages {
+    /// It holds `INSERT`, `UPDATE` or `DELETE`.
+    pub action: Slot,
+    /// Computed while the target's slots hold the old row. They are null after an insert.
+    pub old: Vec<(Slot, Expr)>,
+    /// The same for the new row. They are null after a delete.
+    pub new: Vec<(Slot, Expr)>,
 }
 
 /// Makes a change work as MySQL's do. An assignment sees those before it, constraints are checked after each row, a row
@@ -80,17 +93,35 @@ pub enum ChangeKind {
     Delete {
         recheck: Vec<Expr>,
     },
-    /// The target's slots are null in a row of the source that has no match. `recheck` is the join's condition.
-    Merge {
-        arms: Vec<MergeArm>,
-        recheck: Vec<Expr>,
-    },
+    Merge(Box<Merge>),
+}
+
+/// The target's slots are null in a row of the join that has no target row.
+#[derive(Clone, Debug)]
+pub struct Merge {
+    pub arms: Vec<MergeArm>,
+    /// The join's condition.
+    pub on: Expr,
+    /// What a view and the policies ask of a target row.
+    pub recheck: Vec<Expr>,
+    /// Set if the join keeps the target rows without a match. It is true in its other rows.
+    pub has_source: Option<Expr>,
+}
+
+/// The sides that a row of MERGE's join has.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum MergeCase {
+    Matched,
+    /// NOT MATCHED BY TARGET.
+    OnlySource,
+    /// NOT MATCHED BY SOURCE.
+    OnlyTarget,
 }
 
 /// A WHEN clause of MERGE.
 #[derive(Clone, Debug)]
 pub struct MergeArm {
-    pub is_matched: bool,
+    pub case: MergeCase,
     pub condition: Option<Expr>,
     /// `None` for DO NOTHING.
     pub action: Option<ChangeKind>,
@@ -129,6 +160,10 @@ macro_rules! traversal {
         /// Its expressions, apart from those of the source.
         pub fn $exprs(&$($mutable)? self) -> Vec<&$($mutable)? Expr> {
             let mut all: Vec<_> = self.returning.$iter().collect();
+            if let Some(images) = &$($mutable)? self.images {
+                let RowImages { old, new, action: _ } = &$($mutable)? **images;
+                all.extend(old.$iter().chain(new).map(|(_, value)| value));
+            }
             all.extend(self.view_checks.$iter().map(|(_, condition)| condition));
             all.extend(self.policy_checks.$iter().map(|PolicyCheck { holds, .. }| holds));
             let mut kinds = Vec::new();
@@ -154,8 +189,9 @@ macro_rules! traversal {
                         all.extend(assignments.$iter().map(|(_, value)| value).chain(recheck));
                     }
                     ChangeKind::Delete { recheck } => all.extend(recheck),
-                    ChangeKind::Merge { arms, recheck } => {
-                        all.extend(recheck);
+                    ChangeKind::Merge(merge) => {
+                        let Merge { arms, on, recheck, has_source } = &$($mutable)? **merge;
+                        all.extend(recheck.$iter().chain([on]).chain(has_source));
                         for MergeArm { condition, action, .. } in arms {
                             all.extend(condition);
                             kinds.extend(action);
@@ -175,7 +211,7 @@ impl ChangeKind {
             ChangeKind::Insert { .. } => "INSERT",
             ChangeKind::Update { .. } => "UPDATE",
             ChangeKind::Delete { .. } => "DELETE",
-            ChangeKind::Merge { .. } => "MERGE",
+            ChangeKind::Merge(_) => "MERGE",
         }
     }
 }
@@ -200,10 +236,19 @@ impl Change {
 }
 
 impl ChangeKind {
+    /// The conditions on its target rows; `None` for an insert, which has none.
+    pub fn recheck_mut(&mut self) -> Option<&mut Vec<Expr>> {
+        match self {
+            ChangeKind::Insert { .. } => None,
+            ChangeKind::Update { recheck, .. } | ChangeKind::Delete { recheck } => Some(recheck),
+            ChangeKind::Merge(merge) => Some(&mut merge.recheck),
+        }
+    }
+
     /// The inserts, updates and deletes that it consists of.
     pub fn actions(&self) -> Vec<&ChangeKind> {
         match self {
-            ChangeKind::Merge { arms, .. } => arms.iter().flat_map(|arm| &arm.action).collect(),
+            ChangeKind::Merge(merge) => merge.arms.iter().flat_map(|arm| &arm.action).collect(),
             _ => vec![self],
         }
     }

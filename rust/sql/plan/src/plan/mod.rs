@@ -32,8 +32,8 @@ use aurora_sql_catalog::{Needs, SqlTable};
 
 pub use access::{Access, Intersection, Range, Reordered, Restriction, SMALL_TABLE_ROWS, Search};
 pub use change::{
-    Change, ChangeKind, ConflictAction, InTurn, LateWork, MergeArm, OnConflict, Routes, Target,
-    UniqueKey,
+    Change, ChangeKind, ConflictAction, InTurn, LateWork, Merge, MergeArm, MergeCase, OnConflict,
+    Routes, RowImages, Target, UniqueKey,
 };
 pub use collated::{CASE_FUNCTIONS, Derivation};
 pub use estimates::Estimates;

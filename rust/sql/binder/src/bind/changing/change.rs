@@ -1,11 +1,9 @@
-//! UPDATE and DELETE, and what they share with INSERT: assignments, defaults and RETURNING.
+//! UPDATE and DELETE, and what they share with INSERT: assignments and defaults.
 
 use aurora_datum::{Error, Field, Result, SqlState, Type};
 use aurora_sql_catalog::error::no_column_in;
 use aurora_sql_catalog::{ColumnDefault, OwnRange, Serial, SqlColumn, SqlTable, visible_column};
-use aurora_sql_plan::{
-    Action, Change, ChangeKind, Expr, JoinKind, OutputColumn, Plan, Query, Target,
-};
+use aurora_sql_plan::{Action, Change, ChangeKind, Expr, JoinKind, Plan, Query, Slot, Target};
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::queries::arguments_of;
 use aurora_sql_syntax::tables::TriggerEvent;
@@ -25,6 +23,15 @@ pub(crate) fn is_default(tree: &ast::Expr) -> bool {
 
 pub(crate) fn column_position(table: &SqlTable, name: &str) -> Result<usize> {
     visible_column(&table.columns, name).ok_or_else(|| no_column_in(table.short_name(), name))
+}
+
+/// The scan of a change's target within its source. `slot` is one of the target's.
+pub(super) fn target_scan(mut plan: &mut Plan, slot: Slot) -> &mut Plan {
+    while !plan.inputs().is_empty() {
+        let at = (plan.inputs().iter()).position(|input| input.slots().contains(&slot));
+        plan = plan.inputs_mut().swap_remove(at.unwrap_or(0));
+    }
+    plan
 }
 
 /// Each assignment to a part of a column makes its expression one level deeper.
@@ -91,7 +98,7 @@ impl Binder<'_> {
                 return syntax_error("FROM must follow SET");
             }
         };
-        self.target_event = Some(TriggerEvent::Update);
+        self.target_events = Some(vec![TriggerEvent::Update]);
         let (target, source) = self.changed_rows(&table.relation, from, selection.as_ref())?;
         let kind = ChangeKind::Update {
             assignments: self.assignments(&target.table, assignments)?,
@@ -130,7 +137,7 @@ impl Binder<'_> {
         if !order_by.is_empty() || limit.is_some() {
             return syntax_error("DELETE takes no ORDER BY or LIMIT: use a subquery");
         }
-        self.target_event = Some(TriggerEvent::Delete);
+        self.target_events = Some(vec![TriggerEvent::Delete]);
         let (target, source) = self.changed_rows(
             table,
             using.as_deref().unwrap_or_default(),
@@ -174,26 +181,15 @@ impl Binder<'_> {
         returning: Option<&[ast::SelectItem]>,
     ) -> Result<Bound> {
         self.writes = true;
-        let outputs = self.in_clause(Clause::Plain("RETURNING"), |binder| {
-            binder.outputs(returning.unwrap_or_default(), &[])
-        })?;
-        let columns = outputs.iter().map(|output| OutputColumn {
-            name: output.name.clone().unwrap_or_default(),
-            ty: output.value.ty,
-            modifier: output.modifier,
-            base: output.base,
-            origin: None,
-            shape: output.value.shape,
-        });
-        let columns = returning.map(|_| columns.collect());
-        let returning = outputs.into_iter().map(|output| output.value).collect();
+        let returned = self.returning(returning, matches!(kind, ChangeKind::Merge(_)))?;
         self.add_presences(&mut source);
         let source = Query::new(source, Vec::new());
         let mut change = Change {
             target,
             source,
             kind,
-            returning,
+            returning: returned.values,
+            images: returned.images,
             in_turn: None,
             view_checks: Vec::new(),
             policy_checks: Vec::new(),
@@ -204,7 +200,7 @@ impl Binder<'_> {
             view.complete(&mut change)?;
         }
         self.read_through_view(&mut change)?;
-        Ok((Action::Change(Box::new(change)), columns))
+        Ok((Action::Change(Box::new(change)), returned.columns))
     }
 
     /// The default of a column; `None` for the next number of the auto-increment column.

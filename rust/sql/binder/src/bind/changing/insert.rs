@@ -157,7 +157,7 @@ impl Binder<'_> {
         let ast::TableObject::TableName(name) = &insert.table else {
             return unsupported("INSERT into anything but a table");
         };
-        self.target_event = Some(TriggerEvent::Insert);
+        self.target_events = Some(vec![TriggerEvent::Insert]);
         let table = self.table(name)?;
         let positions = self.listed_columns(&table, &insert.columns)?;
         let parts = listed_parts(self, &table, &insert.columns, &positions)?;

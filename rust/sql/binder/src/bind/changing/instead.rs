@@ -1,26 +1,27 @@
-//! INSERT, UPDATE and DELETE on a view that has an INSTEAD OF trigger.
+//! INSERT, UPDATE, DELETE and MERGE on a view that has an INSTEAD OF trigger.
 //!
 //! The change is bound on a table that stands in for the view. At the end, the view's query replaces the scan of that table.
 
 use std::sync::Arc;
 
-use aurora_datum::Result;
+use aurora_datum::{Datum, Result, Type};
 use aurora_sql_catalog::{Object, SqlTable};
 use aurora_sql_plan::{Change, ChangeKind, ConflictAction, Expr, Plan};
 use aurora_sql_syntax::refuse;
 
 use crate::bind::Binder;
+use crate::bind::changing::change::target_scan;
 
 impl Binder<'_> {
-    /// The table that stands in for a view, if the change that looks for its target fires a trigger there.
+    /// The table that stands in for a view, if the change that looks for its target fires a trigger there in each action.
     pub(in crate::bind) fn stand_in(
         &mut self,
         view: &Arc<Object>,
     ) -> Result<Option<Arc<SqlTable>>> {
-        let event = self
-            .target_event
-            .take_if(|event| view.has_instead_trigger(*event));
-        let table = event
+        let events = self
+            .target_events
+            .take_if(|events| events.iter().all(|event| view.has_instead_trigger(*event)));
+        let table = events
             .and(self.names)
             .map(|names| SqlTable::of_view(names.catalog.cluster()?, view));
         Ok(table.transpose()?.map(Arc::new))
@@ -42,7 +43,8 @@ impl Binder<'_> {
         else {
             return Ok(());
         };
-        let (ChangeKind::Update { recheck, .. } | ChangeKind::Delete { recheck }) = kind else {
+        let is_merge = matches!(kind, ChangeKind::Merge(_));
+        let Some(recheck) = kind.recheck_mut() else {
             let updates = matches!(kind, ChangeKind::Insert { on_conflict: Some(of), .. } if !matches!(of.action, ConflictAction::Nothing));
             return refuse(&[(
                 updates,
@@ -51,23 +53,22 @@ impl Binder<'_> {
         };
         let rows = self.view_rows(object, view)?;
         self.passed.extend(rows.slots());
-        let columns = Vec::from_iter(
+        let mut columns = Vec::from_iter(
             target
                 .slots
                 .iter()
                 .copied()
                 .zip(rows.columns.iter().map(|of| of.expr())),
         );
+        // The hidden key tells whether a row of the join has a row of the view.
+        let key = target.slots.last().filter(|_| is_merge);
+        columns.extend(key.map(|slot| (*slot, Expr::constant(Datum::Int(1), Type::Int8))));
         // No row is locked or tested again. These only make the source give the whole old row.
         *recheck = columns
             .iter()
             .map(|(slot, value)| Expr::slot(*slot, value.ty))
             .collect();
-        let mut scan = &mut source.plan;
-        while !scan.inputs().is_empty() {
-            scan = scan.inputs_mut().swap_remove(0);
-        }
-        *scan = Plan::Compute {
+        *target_scan(&mut source.plan, target.slots[0]) = Plan::Compute {
             input: Box::new(rows.plan),
             columns,
         };

@@ -1,10 +1,12 @@
 //! MERGE: a join of the source with the target, and an insert, an update or a delete for each WHEN clause.
 
-use aurora_datum::Result;
+use aurora_datum::{Result, Type};
 use aurora_sql_catalog::SqlTable;
-use aurora_sql_plan::{ChangeKind, JoinKind, MergeArm};
+use aurora_sql_catalog::materialized::is_materialized;
+use aurora_sql_plan::{ChangeKind, Expr, JoinKind, Merge, MergeArm, MergeCase};
 use aurora_sql_syntax::queries::{OVERRIDING, marker_among};
 use aurora_sql_syntax::refuse;
+use aurora_sql_syntax::tables::TriggerEvent;
 use sqlparser::ast::{self, MergeAction, MergeClauseKind};
 
 use super::parts::listed_parts;
@@ -17,8 +19,17 @@ use crate::bind::{Binder, Bound, syntax_error};
 
 fn foreign_form<T>() -> Result<T> {
     syntax_error(
-        "PostgreSQL 15 has no such form of MERGE; write MERGE INTO ... USING ... ON ... WHEN [NOT] MATCHED THEN ...",
+        "PostgreSQL has no such form of MERGE; write MERGE INTO ... USING ... ON ... WHEN [NOT] MATCHED THEN ...",
     )
+}
+
+fn event_of(clause: &ast::MergeClause) -> Option<TriggerEvent> {
+    match clause.action {
+        MergeAction::Insert(_) => Some(TriggerEvent::Insert),
+        MergeAction::Update(_) => Some(TriggerEvent::Update),
+        MergeAction::Delete { .. } => Some(TriggerEvent::Delete),
+        MergeAction::DoNothing { .. } => None,
+    }
 }
 
 impl Binder<'_> {
@@ -33,53 +44,105 @@ impl Binder<'_> {
             clauses,
             output,
         } = merge;
-        if !into || output.is_some() || clauses.is_empty() {
+        let returning = match output {
+            None => None,
+            Some(ast::OutputClause::Returning { select_items, .. }) => Some(&select_items[..]),
+            Some(_) => return foreign_form(),
+        };
+        if !into || clauses.is_empty() {
             return foreign_form();
         }
         let (name, alias) = plain_table(table)?;
+        self.target_events = Some(clauses.iter().filter_map(event_of).collect());
         let table = self.table(name)?;
-        refuse(&[(self.changed_view.is_some(), "MERGE into a view")])?;
-        refuse(&[(
-            is_only(&merge.table) && self.tree_of(&table).is_some(),
-            "MERGE INTO ONLY a partitioned table",
-        )])?;
-        let (existing, source) = (self.scan(table.clone(), alias)?, self.factor(source)?);
-        self.level.scope = existing.scope;
+        refuse(&[
+            (
+                is_materialized(table.table()),
+                "MERGE into a materialized view",
+            ),
+            (
+                is_only(&merge.table)
+                    && self.changed_view.is_none()
+                    && self.tree_of(&table).is_some(),
+                "MERGE INTO ONLY a partitioned table",
+            ),
+        ])?;
+        let (existing, mut source) = (self.scan(table.clone(), alias)?, self.factor(source)?);
+        self.level.scope = existing.scope.clone();
         self.level.scope.extend(source.scope.clone())?;
-        let recheck = vec![self.condition(Clause::Plain("JOIN/ON"), on)?];
+        // `*` begins with the columns of the source.
+        (self.level.scope.columns).rotate_left(existing.scope.columns.len());
+        let on = self.condition(Clause::Plain("JOIN/ON"), on)?;
         let mut arms: Vec<MergeArm> = Vec::new();
         for clause in clauses {
-            let arm = match clause.clause_kind {
-                MergeClauseKind::Matched => self.merge_arm(&table, clause)?,
-                MergeClauseKind::NotMatched => self.seeing(source.scope.clone(), |binder| {
-                    binder.merge_arm(&table, clause)
-                })?,
-                _ => return foreign_form(),
+            let (case, scope) = match clause.clause_kind {
+                MergeClauseKind::Matched => (MergeCase::Matched, &self.level.scope),
+                MergeClauseKind::NotMatchedBySource => (MergeCase::OnlyTarget, &existing.scope),
+                MergeClauseKind::NotMatched | MergeClauseKind::NotMatchedByTarget => {
+                    (MergeCase::OnlySource, &source.scope)
+                }
             };
             if arms
                 .iter()
-                .any(|known| known.is_matched == arm.is_matched && known.condition.is_none())
+                .any(|known| known.case == case && known.condition.is_none())
             {
                 return syntax_error(
                     "unreachable WHEN clause specified after unconditional WHEN clause",
                 );
             }
-            arms.push(arm);
+            let scope = scope.clone();
+            arms.push(self.seeing(scope, |binder| binder.merge_arm(&table, clause, case))?);
         }
-        let inserts = arms
-            .iter()
-            .any(|arm| !arm.is_matched && arm.action.is_some());
-        let kind = if inserts {
-            JoinKind::Left
-        } else {
-            JoinKind::Inner
+        let acts_on = |case| {
+            arms.iter()
+                .any(|arm| arm.case == case && arm.action.is_some())
         };
-        let target = self.target_of(table, existing.plan.own_slots());
-        let join = source.plan.joined(kind, existing.plan, recheck.clone());
-        self.change(target, join, ChangeKind::Merge { arms, recheck }, None)
+        let (keeps_source, keeps_target) = (
+            acts_on(MergeCase::OnlySource),
+            acts_on(MergeCase::OnlyTarget),
+        );
+        let mut has_source = None;
+        if keeps_target {
+            let slot = self.new_slot("has source");
+            source.plan = source.plan.computing(vec![(slot, Expr::boolean(true))]);
+            has_source = Some(Expr::slot(slot, Type::Bool));
+            let mut relations = self.level.scope.relations.split_off(1);
+            self.make_optional(&mut relations, &source.plan);
+            self.level.scope.relations.append(&mut relations);
+        }
+        let (target, conditions) = (
+            self.target_of(table, existing.plan.own_slots()),
+            vec![on.clone()],
+        );
+        let join = match (keeps_source, keeps_target) {
+            (false, false) => source
+                .plan
+                .joined(JoinKind::Inner, existing.plan, conditions),
+            (true, false) => source
+                .plan
+                .joined(JoinKind::Left, existing.plan, conditions),
+            (false, true) => existing
+                .plan
+                .joined(JoinKind::Left, source.plan, conditions),
+            (true, true) => source
+                .plan
+                .joined(JoinKind::Full, existing.plan, conditions),
+        };
+        let merge = Merge {
+            arms,
+            on,
+            recheck: Vec::new(),
+            has_source,
+        };
+        self.change(target, join, ChangeKind::Merge(Box::new(merge)), returning)
     }
 
-    fn merge_arm(&mut self, table: &SqlTable, clause: &ast::MergeClause) -> Result<MergeArm> {
+    fn merge_arm(
+        &mut self,
+        table: &SqlTable,
+        clause: &ast::MergeClause,
+        case: MergeCase,
+    ) -> Result<MergeArm> {
         let condition = clause
             .predicate
             .as_ref()
@@ -103,7 +166,7 @@ impl Binder<'_> {
             MergeAction::Insert(insert) => Some(self.merge_insert(table, insert)?),
         };
         Ok(MergeArm {
-            is_matched: clause.clause_kind == MergeClauseKind::Matched,
+            case,
             condition,
             action,
         })

@@ -2,10 +2,11 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `change` | UPDATE and DELETE, assignments and RETURNING |
+//! | `change` | UPDATE and DELETE, and assignments |
 //! | `insert`, `conflict` | INSERT and ON CONFLICT |
 //! | `merge` | MERGE |
 //! | `parts` | assignments to subscripts |
+//! | `returning` | RETURNING, with the old and the new row |
 //! | `view` | changes through a view |
 
 pub(super) mod change;
@@ -14,6 +15,7 @@ pub(super) mod insert;
 mod instead;
 mod merge;
 mod parts;
+mod returning;
 pub(super) mod trigger_condition;
 mod view;
 

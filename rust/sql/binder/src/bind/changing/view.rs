@@ -1,4 +1,4 @@
-//! INSERT, UPDATE and DELETE through a view that selects rows and columns of one table.
+//! INSERT, UPDATE, DELETE and MERGE through a view that selects rows and columns of one table.
 //!
 //! The change is bound on that table, with the view's columns in scope. The view's conditions and computed columns are
 //! added at the end, so that they do not count as reads of the user.
@@ -16,7 +16,7 @@ use aurora_sql_plan::{Action, Change, ChangeKind, Expr, Plan, Slot, SlotSet};
 use aurora_sql_syntax::{Privileges, mysql, name_of, parse_query, refuse};
 use sqlparser::ast;
 
-use crate::bind::changing::change::{column_position, generated_always};
+use crate::bind::changing::change::{column_position, generated_always, target_scan};
 use crate::bind::flat::Flat;
 use crate::bind::from::{Source, aliased, plain_table};
 use crate::bind::scope::{Column, set_base};
@@ -144,15 +144,9 @@ impl ChangedView {
 
     /// Adds the view's conditions, checks and computed columns to a change.
     pub fn complete(self, change: &mut Change) -> Result<()> {
-        if let ChangeKind::Update { recheck, .. } | ChangeKind::Delete { recheck } =
-            &mut change.kind
-        {
+        if let Some(recheck) = change.kind.recheck_mut() {
             recheck.splice(..0, self.flat.conditions.clone());
-            // The target is the first table of the source.
-            let mut scan = &mut change.source.plan;
-            while !scan.inputs().is_empty() {
-                scan = scan.inputs_mut().swap_remove(0);
-            }
+            let scan = target_scan(&mut change.source.plan, change.target.slots[0]);
             *scan = self.flat.restricted(scan.clone());
         }
         if !matches!(change.kind, ChangeKind::Delete { .. }) {
@@ -176,7 +170,7 @@ impl Binder<'_> {
     ) -> Result<Arc<SqlTable>> {
         let view = object.as_view().ok_or_else(|| not_updatable(object))?;
 
-        let first_need = self.needs.privileges.len();
+        let (first_need, events) = (self.needs.privileges.len(), self.target_events.clone());
         self.need(Guarded::Object(object.clone()), Privileges::SELECT);
         let Rows { plan, mut columns } = self.view_rows(object, view)?;
         set_base(&mut columns, object.oid);
@@ -241,6 +235,10 @@ impl Binder<'_> {
                 needs.end += 1;
                 break;
             };
+            refuse(&[(
+                (events.iter().flatten()).any(|event| layer.has_instead_trigger(*event)),
+                "MERGE into a view with INSTEAD OF triggers for only some of its actions",
+            )])?;
             is_cascaded |= view.check_option == Some(CheckOption::Cascaded);
             if let Some(condition) = select.selection.as_ref().and_then(|_| conditions.next())
                 && (is_cascaded || view.check_option.is_some())

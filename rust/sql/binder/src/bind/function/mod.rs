@@ -128,6 +128,9 @@ impl Binder<'_> {
         if let Some(value) = self.routine_value(function, &call)? {
             return Ok(value);
         }
+        if let Some(action) = self.merge_action(function)? {
+            return Ok(action);
+        }
         call.name = self.function_name(name)?;
         match over {
             Some(window) => self.window_call(&call, window),

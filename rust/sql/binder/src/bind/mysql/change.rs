@@ -57,6 +57,7 @@ impl Binder<'_> {
             source: Query::new(plan, Vec::new()),
             kind,
             returning: Vec::new(),
+            images: None,
             known_subquery: Default::default(),
             view_checks: Vec::from_iter(
                 self.level

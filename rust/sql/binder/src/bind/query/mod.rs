@@ -29,6 +29,11 @@ pub(super) fn change_in(query: &ast::Query) -> Result<Option<&ast::Statement>> {
     let (Insert(change) | Update(change) | Delete(change) | Merge(change)) = &*query.body else {
         return Ok(None);
     };
+    if matches!(change, ast::Statement::Merge(_))
+        && query.with.as_ref().is_some_and(|with| with.recursive)
+    {
+        return syntax_error("WITH RECURSIVE is not supported for MERGE statement");
+    }
     match Tail::of(query)?.is_empty() {
         true => Ok(Some(change)),
         false => syntax_error("INSERT, UPDATE and DELETE take no ORDER BY, LIMIT or FOR UPDATE"),

@@ -220,15 +220,9 @@ impl Binder<'_> {
         self.shared.len() - 1
     }
 
-    /// Binds an INSERT, UPDATE or DELETE within WITH.
+    /// Binds an INSERT, UPDATE, DELETE or MERGE within WITH.
     fn define_change(&mut self, cte: &ast::Cte, change: &ast::Statement) -> Result<CommonTable> {
-        refuse(&[
-            (self.is_mysql(), "a data change within a query"),
-            (
-                matches!(change, ast::Statement::Merge(_)),
-                "MERGE within WITH",
-            ),
-        ])?;
+        refuse(&[(self.is_mysql(), "a data change within a query")])?;
         let bound = self.nested(Scope::default(), |binder| {
             refuse_changes(cte.query.with.as_ref())?;
             binder.top_with(cte.query.with.as_ref(), |binder| binder.statement(change))
@@ -238,6 +232,7 @@ impl Binder<'_> {
             return unsupported("this statement within WITH");
         };
         let index = self.reserve_shared();
+        let fields = Vec::from_iter(change.returning.iter().map(|value| self.fields_of(value)));
         self.changes.insert(index, *change);
         let source = if returned.is_some() {
             Source::Shared(vec![index])
@@ -253,6 +248,10 @@ impl Binder<'_> {
             shape: of.shape,
         });
         let mut columns: Vec<Column> = columns.collect();
+        for (column, fields) in columns.iter().zip(fields) {
+            self.records
+                .extend(fields.map(|fields| (column.slot, fields)));
+        }
         rename(&mut columns, &cte.alias)?;
         Ok(CommonTable {
             name: name_of(&cte.alias.name),
@@ -473,6 +472,16 @@ impl Binder<'_> {
         };
         let defined = self.common_tables[position].columns.clone();
         let columns = self.fresh_columns(&defined);
+        // The old and the new row of a change keep their fields.
+        if let Source::Shared(copies) = &self.common_tables[position].source
+            && self.changes.contains_key(&copies[0])
+        {
+            for (column, known) in columns.iter().zip(&defined) {
+                let fields = self.records.get(&known.slot).cloned();
+                self.records
+                    .extend(fields.map(|fields| (column.slot, fields)));
+            }
+        }
         let slots = columns.iter().map(|column| column.slot).collect();
         let plan = match &mut self.common_tables[position].source {
             Source::Shared(copies) => Plan::Shared {

@@ -151,6 +151,15 @@ impl ParameterNames {
         self.types.iter().map(|of| of.ty.base())
     }
 
+    /// Whether the statement names a variable that is a row, or a field of it.
+    pub(in crate::bind) fn has_row(&self, name: &str) -> bool {
+        self.names.iter().any(|(path, meaning)| {
+            path[0] == name
+                && (path.len() > 1
+                    || matches!(meaning, Meaning::Value(index) if self.types[*index].is_row()))
+        })
+    }
+
     /// The longest name of a value that a path begins with. Only a row can be followed by more.
     fn find(&self, path: &[String]) -> Option<&(Vec<String>, Meaning)> {
         let fits = |(name, meaning): &&(Vec<String>, Meaning)| {

@@ -71,7 +71,7 @@ impl<'p> Changer<'p> {
             return Ok(());
         }
         self.is_group_unchanged = false;
-        if rows.len() == 1 || matches!(kind, ChangeKind::Insert { .. } | ChangeKind::Merge { .. }) {
+        if rows.len() == 1 || matches!(kind, ChangeKind::Insert { .. } | ChangeKind::Merge(_)) {
             return Ok(());
         }
         let (mut keys, mut last_leaf) = (Vec::new(), None);

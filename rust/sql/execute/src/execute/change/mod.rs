@@ -11,6 +11,7 @@
 //! | `row`, `generated`, `update_time`, `write` | the steps by which one row is inserted, updated or deleted |
 //! | `hooks`, `triggers` | triggers, policies and check options |
 //! | `append`, `upsert`, `merge`, `compound` | INSERT ... SELECT, ON CONFLICT, MERGE and changes within WITH |
+//! | `returning` | RETURNING |
 //! | `supplied` | COPY |
 //! | `partitions` | the partition of each row |
 //! | `in_turn`, `late`, `in_step`, `read_locks`, `mysql_triggers` | MySQL's rules |
@@ -30,6 +31,7 @@ mod moved;
 mod mysql_triggers;
 mod partitions;
 pub(super) mod read_locks;
+mod returning;
 mod row;
 mod source;
 pub(super) mod supplied;
@@ -128,12 +130,10 @@ fn may_meet_a_row_twice(change: &Change) -> bool {
         let action = on_conflict.as_ref().map(|of| &of.action);
         return change.in_turn.is_none() && matches!(action, Some(ConflictAction::Update { .. }));
     }
-    if matches!(change.source.plan, Plan::Scan(_))
-        && !matches!(change.kind, ChangeKind::Merge { .. })
-    {
+    if matches!(change.source.plan, Plan::Scan(_)) && !matches!(change.kind, ChangeKind::Merge(_)) {
         return false;
     }
-    let mut has_join = matches!(change.kind, ChangeKind::Merge { .. });
+    let mut has_join = matches!(change.kind, ChangeKind::Merge(_));
     change.source.plan.walk(&mut |plan| {
         has_join |= matches!(plan, Plan::Join(join) if !matches!(join.kind, JoinKind::Semi | JoinKind::Anti));
     });
@@ -273,9 +273,7 @@ impl<'p> Changer<'p> {
                         self.delete(env, key)?;
                     }
                 }
-                ChangeKind::Merge { arms, recheck } => {
-                    self.merge(env, arms, recheck, (row, read_at))?
-                }
+                ChangeKind::Merge(merge) => self.merge(env, merge, (row, read_at))?,
             }
         }
         delete_all(env, self.table, &mut self.deleted)
@@ -300,18 +298,6 @@ impl<'p> Changer<'p> {
             .iter()
             .map(|slot| env.slots[*slot].clone())
             .collect()
-    }
-
-    /// Counts the row that is in the target's slots, and computes RETURNING.
-    fn report(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        self.count += 1;
-        if !self.is_part && env.run.statement.columns.is_none() {
-            return Ok(());
-        }
-        if env.reads_xmin(self.table) && !matches!(self.change.kind, ChangeKind::Delete { .. }) {
-            env.note_written_version(self.table, self.slots)?;
-        }
-        self.returned.push(env.list(&self.change.returning)?)
     }
 }
 

@@ -106,6 +106,10 @@ impl<'p> Changer<'p> {
                 env.tick()?;
                 wanted.insert(&self.joined_values(missed.row(number)?))?;
             }
+            // A row that has lost its match is now NOT MATCHED BY SOURCE.
+            if matches!(&change.kind, ChangeKind::Merge(merge) if merge.has_source.is_some()) {
+                wanted.insert(&vec![Datum::Null; width])?;
+            }
         }
         let is_limited = change
             .source
@@ -129,13 +133,12 @@ impl<'p> Changer<'p> {
         env.at_newest(|_| Ok(()))?;
         self.touched.get_or_insert_with(RowKeys::default);
         self.change_rows(env, &mut moved, newest.at())?;
-        if let ChangeKind::Merge { arms, recheck } = &change.kind {
+        if let ChangeKind::Merge(merge) = &change.kind {
             for number in 0..missed.len() {
                 let row = missed.row(number)?;
                 if found.find(&self.joined_values(row)).is_none() {
                     restore(env.slots, &change.source.slots, row);
-                    env.set_null(&self.target.slots);
-                    self.merge(env, arms, recheck, (row, newest.at()))?;
+                    self.merge_without_target(env, merge)?;
                 }
             }
         }

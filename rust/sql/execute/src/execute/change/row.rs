@@ -91,7 +91,7 @@ impl<'p> Changer<'p> {
             return self.upsert(env, on_conflict, row);
         }
         self.insert_row(env, &Write::Insert(row))?;
-        self.report(env)
+        self.report(env, RowEvent::Insert)
     }
 
     /// Completes and checks a new row, and puts its stored form into `row`. Returns false if a trigger skips it.
@@ -175,6 +175,7 @@ impl<'p> Changer<'p> {
         key: KeyBuf,
         assignments: &'p [(usize, Expr)],
     ) -> Result<()> {
+        self.keep_old_row(env)?;
         let mut assigned = Assigned::new();
         for (position, expr) in assignments {
             assigned.push((*position, env.value(expr)?));
@@ -191,7 +192,7 @@ impl<'p> Changer<'p> {
             assigned.extend(update_times(table, &env.run.context, is_assigned)?);
         }
         match self.update_row(env, key, assigned)? {
-            true => self.report(env),
+            true => self.report(env, RowEvent::Update),
             false => Ok(()),
         }
     }
@@ -274,7 +275,7 @@ impl<'p> Changer<'p> {
         } else if !self.delete_row(env, key)? {
             return Ok(());
         }
-        self.report(env)
+        self.report(env, RowEvent::Delete)
     }
 
     /// Deletes the locked row in the slots. Returns false if it was skipped.

@@ -6,6 +6,7 @@ use aurora_sql_catalog::error::OrSql;
 use aurora_sql_plan::{CheckedRow, ConflictAction, OnConflict, Slot, UniqueKey};
 
 use super::Changer;
+use super::hooks::RowEvent;
 use super::write::{Write, check_row, with_failing_row};
 use crate::execute::env::Env;
 
@@ -35,7 +36,7 @@ impl<'p> Changer<'p> {
                 if let ConflictAction::Update { excluded, .. } = &on_conflict.action {
                     env.set_null(excluded);
                 }
-                return self.report(env);
+                return self.report(env, RowEvent::Insert);
             };
             unlock(env)?;
             check_row(self.table, row).map_err(|error| {

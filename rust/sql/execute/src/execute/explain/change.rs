@@ -12,7 +12,7 @@ impl<'p> Tree<'_, '_, 'p> {
     pub(super) fn change(&mut self, change: &'p Change, ran: Option<(Cost, u64)>) -> Result<Entry> {
         let known = self.printer.subqueries.len();
         let (verb, mut details) = match &change.kind {
-            ChangeKind::Merge { .. } => ("Merge", Details::new()),
+            ChangeKind::Merge(_) => ("Merge", Details::new()),
             ChangeKind::Delete { .. } => ("Delete", Details::new()),
             ChangeKind::Update { assignments, .. } => (
                 "Update",

@@ -67,6 +67,7 @@ pub(in crate::syntax) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpa
             K::SET if is_update => edits.assignments(at),
             K::INSERT => edits.insert_clauses(at),
             K::MERGE => edits.merge_source(at),
+            K::WITH if edits.has(at.wrapping_sub(1), "returning") => edits.row_names(at),
             K::CURRENT => edits.current_of(at),
             K::FOR => edits.locking_clause(at),
             K::FETCH => {

@@ -10,6 +10,7 @@
 //! | `clauses`, `changes` | those for queries and views, and those for data changes |
 //! | `from_values` | expressions as tables, and column definitions within ROWS FROM |
 //! | `operands` | the forms that hooks of the dialect read |
+//! | `returning` | the names of the old and the new row |
 //! | `traversal` | SEARCH and CYCLE |
 
 mod changes;
@@ -17,6 +18,7 @@ mod clauses;
 mod edits;
 mod from_values;
 pub(super) mod operands;
+mod returning;
 mod traversal;
 
 use sqlparser::ast;
@@ -24,6 +26,7 @@ use sqlparser::tokenizer::Token;
 
 pub(super) use edits::respell;
 pub use from_values::{column_definitions, is_value_construct};
+pub use returning::Returning;
 pub use traversal::{Cycle, Search, Traversal};
 
 use super::stored::{edited, is_at};
@@ -163,6 +166,7 @@ pub fn query_text(query: &impl std::fmt::Display) -> String {
                     None => (5, format!("FOR {strength}")),
                 });
             }
+            _ if has(at, "returning with (") => return returning::restored(&pieces[at..]),
             _ if has(at, "partition by") => {
                 let exclusion = EXCLUSIONS.into_iter().find(|words| has(at + 2, words))?;
                 *open.last_mut()? = Some(format!(" {exclusion})"));

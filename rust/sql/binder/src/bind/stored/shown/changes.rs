@@ -1,6 +1,7 @@
 //! The statements of an unquoted body.
 
 use aurora_datum::{Type, quoted};
+use aurora_sql_syntax::queries::Returning;
 use aurora_sql_syntax::{name_of, name_parts};
 use aurora_sql_system::Relation;
 use sqlparser::ast::{self, SetExpr, Statement};
@@ -54,11 +55,29 @@ impl<'a> Printer<'a> {
             };
             let mut doc = doc![printer.with(with)?, own];
             if let Some(items) = returning {
-                let list = printer.output_list(items, Heading::HIDDEN)?;
-                doc.push(doc![Doc::clause(" RETURNING", 1), list]);
+                doc.push(printer.returning(&Returning::of(items).ok()?)?);
             }
             Some(doc)
         })
+    }
+
+    fn returning(&mut self, clause: &Returning<'_>) -> Option<Doc> {
+        let (mut doc, mut given) = (Doc::clause(" RETURNING", 1), Vec::new());
+        let level = self.levels.last_mut()?;
+        for (own, name) in [("old", &clause.old), ("new", &clause.new)] {
+            given.extend(
+                name.as_ref()
+                    .map(|name| format!("{} AS {}", own.to_ascii_uppercase(), quoted(name))),
+            );
+            let name = name.as_deref().unwrap_or(own);
+            if level.iter().all(|item| item.written != name) {
+                level.push(Item::unlisted(name));
+            }
+        }
+        if !given.is_empty() {
+            doc.push(doc![" WITH ", Doc::list(given).enclosed()]);
+        }
+        Some(doc![doc, self.output_list(clause.items, Heading::HIDDEN)?])
     }
 
     /// The relation that a statement changes. `word` stands before its alias.

@@ -15,6 +15,7 @@ use aurora_sql_syntax::tables::TriggerEvent::Insert;
 use super::set::TriggerSet;
 use crate::execute::Series;
 use crate::execute::change::Changer;
+use crate::execute::change::hooks::RowEvent;
 use crate::execute::change::write::{assign_auto_increment, insert_all};
 use crate::execute::env::Env;
 use crate::execute::rows::restore;
@@ -158,7 +159,7 @@ impl<'p> Batcher<'_, 'p> {
         if self.has_after_triggers {
             self.changer.queue_after_row(env, Insert, None)?;
         }
-        self.changer.report(env)
+        self.changer.report(env, RowEvent::Insert)
     }
 
     /// Fills the batch, from the row in the slots on.

@@ -8,6 +8,7 @@ use aurora_sql_syntax::tables::TriggerEvent::{self, Delete, Insert, Update};
 use super::set::TriggerSet;
 use super::{Events, Firing};
 use crate::execute::change::Changer;
+use crate::execute::change::hooks::RowEvent;
 use crate::execute::change::write::with_failing_row;
 use crate::execute::env::Env;
 use crate::execute::lock::key_in_slots;
@@ -346,28 +347,37 @@ impl<'p> Changer<'p> {
         for number in 0..rows.len() {
             env.tick()?;
             restore(env.slots, &change.source.slots, rows.row(number)?);
+            let action = match &change.kind {
+                ChangeKind::Merge(merge) => self.choose_for_view(env, merge)?,
+                kind => Some(kind),
+            };
+            let Some(action) = action else { continue };
             let (old, mut new) = (self.row_in_slots(env), self.row_in_slots(env));
-            let event = match &change.kind {
+            let event = match action {
                 ChangeKind::Insert { values, .. } => {
                     for (value, expr) in new.iter_mut().zip(values) {
                         *value = expr
                             .as_ref()
                             .map_or(Ok(Datum::Null), |expr| env.value(expr))?;
                     }
-                    Insert
+                    RowEvent::Insert
                 }
                 ChangeKind::Update { assignments, .. } => {
+                    self.keep_old_row(env)?;
                     for (position, expr) in assignments {
                         new[*position] = env.value(expr)?;
                     }
-                    Update
+                    RowEvent::Update
                 }
-                _ => Delete,
+                _ => RowEvent::Delete,
             };
             restore(env.slots, self.slots, &new);
-            if self.fire_before_row(env, event, (event == Update).then_some(&old[..]))? {
-                self.check_views(env)?;
-                self.report(env)?;
+            let old = (event == RowEvent::Update).then_some(&old[..]);
+            if self.fire_before_row(env, event.into(), old)? {
+                if event != RowEvent::Delete {
+                    self.check_views(env)?;
+                }
+                self.report(env, event)?;
             }
         }
         Ok(())
