@@ -93,6 +93,12 @@ impl<'t, W: Waiter> Appender<'t, W> {
         self.push_numbered(row)
     }
 
+    /// Uses up the number of a row that is left out.
+    pub fn skip_number(&mut self) -> Result<()> {
+        let mut row = vec![Value::Null; self.table.schema.columns().len()];
+        self.numbers.number(&self.table, &mut row).map(drop)
+    }
+
     fn push_numbered(&mut self, row: Vec<Value>) -> Result<()> {
         if let Method::Load(builder) = &mut self.method {
             return builder.push_numbered(row);

@@ -239,11 +239,17 @@ impl<'a> Ddl<'a> {
             .with_hint("use INSERT instead"));
         }
         match Serial::of(table.table()) {
-            Some(serial)
-                if !serial.is_identity
-                    && !listed.is_empty()
-                    && !listed.contains(&serial.position) =>
-            {
+            Some(serial) if !listed.is_empty() && !listed.contains(&serial.position) => {
+                self.require_numbers(&table)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks the right to take numbers for a table's serial column. An identity column needs none.
+    pub(super) fn require_numbers(&self, table: &SqlTable) -> Result<()> {
+        match Serial::of(table.table()) {
+            Some(serial) if !serial.is_identity => {
                 let sequence = Guarded::Serial(table.table().clone());
                 self.authority()?
                     .require(sequence, Privileges::USAGE | Privileges::UPDATE)

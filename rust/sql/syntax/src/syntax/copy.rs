@@ -100,7 +100,9 @@ impl Reader<'_> {
         let (name, argument) = match words {
             "binary" | "csv" => ("format", CopyArgument::Text(words.to_owned())),
             "header" | "freeze" => (words, CopyArgument::None),
-            "force quote" if self.take_token(&Token::Mul) => (words, CopyArgument::AllColumns),
+            _ if words.starts_with("force") && self.take_token(&Token::Mul) => {
+                (words, CopyArgument::AllColumns)
+            }
             _ if words.starts_with("force") => (
                 words,
                 CopyArgument::Columns(self.comma_separated(Self::name)?),

@@ -9,7 +9,7 @@ use aurora_sql_syntax::error::fail;
 use super::format::{BAD_FORMAT, Record};
 use super::options::Options;
 
-const SHOWN_BYTES_MAX: usize = 100;
+pub(super) const SHOWN_BYTES_MAX: usize = 100;
 
 /// The lines of the rows that were passed to the engine, which finds a violation only later.
 #[derive(Default)]

@@ -20,6 +20,8 @@ pub(super) type Field = Option<String>;
 pub(super) struct Format {
     pub delimiter: u8,
     pub null: String,
+    /// The text of a field that asks for its column's default.
+    pub default: Option<String>,
     /// The quote and the escape character; `None` for the text format.
     pub csv: Option<(u8, u8)>,
     pub encoding: Encoding,
@@ -58,12 +60,15 @@ pub(super) struct Record {
     pub bytes: Vec<u8>,
     /// `None` for null.
     pub fields: Vec<Option<Range<usize>>>,
+    /// The indexes of those that ask for their defaults.
+    pub defaults: Vec<usize>,
 }
 
 impl Record {
     pub fn clear(&mut self) {
         self.bytes.clear();
         self.fields.clear();
+        self.defaults.clear();
     }
 
     pub fn field(&self, index: usize) -> Option<&[u8]> {
@@ -180,6 +185,7 @@ impl<R: BufRead> Records<'_, R> {
         let escape = self.format.csv.map_or(b'\\', |(quote, _)| quote);
         let line = &record.bytes;
         let is_plain = self.ending == Some(b'\n')
+            && self.format.default.is_none()
             && memchr::memchr2_iter(escape, b'\r', line).all(|at| self.is_usual_null(line, at));
         match is_plain {
             true => self.split(rules, record),
@@ -226,10 +232,16 @@ impl<R: BufRead> Records<'_, R> {
                 .get(record.fields.len())
                 .copied()
                 .unwrap_or((true, false));
+            let first = at;
             let field = match self.format.csv {
                 Some(marks) => self.csv_field(&mut bytes, &mut at, marks, rule)?,
                 None => self.text_field(&mut bytes, &mut at)?,
             };
+            if (self.format.default.as_ref())
+                .is_some_and(|text| *text.as_bytes() == bytes[first..at])
+            {
+                record.defaults.push(record.fields.len());
+            }
             let start = record.bytes.len();
             record
                 .bytes

@@ -6,16 +6,18 @@ mod faults;
 mod format;
 mod options;
 mod rows;
+mod skipped;
 
+use std::cell::RefCell;
 use std::io::{self, BufRead};
 
-use aurora_datum::{Field, Result, SqlState};
+use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::{LockMode, LockWaitPolicy, Txn};
 use aurora_session::{Engine, Waiter};
 use aurora_sql_binder::bind;
 use aurora_sql_catalog::SqlTable;
 use aurora_sql_catalog::error::OrSql;
-use aurora_sql_catalog::materialized::refuse_materialized;
+use aurora_sql_catalog::materialized::{is_populated, refuse_materialized};
 use aurora_sql_execute::{InsertRow, RowsWritten, insert_rows, with_row_if_readable};
 use aurora_sql_syntax::error::{fail, syntax_error};
 use aurora_sql_syntax::{Parsed, copy_clauses};
@@ -27,6 +29,7 @@ use ends::End;
 use faults::Lines;
 use format::{NullRule, Record, Records, io_error};
 use options::{Header, Options};
+use skipped::Skipped;
 
 /// Rows between two checks for an interrupt.
 const CHECK_ROWS: u64 = 256;
@@ -92,7 +95,13 @@ impl Ddl<'_> {
                 columns,
             } if *to => {
                 let table = self.table(&self.table_name(name)?)?;
-                refuse_materialized(table.table(), "copy from")?;
+                if !is_populated(table.table()) {
+                    let name = table.short_name();
+                    let message =
+                        format!("cannot copy from unpopulated materialized view \"{name}\"");
+                    return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                        .with_hint("run REFRESH MATERIALIZED VIEW"));
+                }
                 if table.table().is_partitioned {
                     return fail(
                         SqlState::WRONG_OBJECT_TYPE,
@@ -259,7 +268,7 @@ impl Ddl<'_> {
         let rules: Vec<_> = counts_bare
             .zip(options.chosen("force_null", &names)?)
             .collect();
-        let maker = self.row_maker(table, &positions, condition, options.is_binary)?;
+        let maker = self.row_maker(table, &positions, condition, options)?;
         let (mut input, path) = (
             end.input(self.waiter, names.len(), options.is_binary)?,
             end.name(),
@@ -267,6 +276,11 @@ impl Ddl<'_> {
         let mut records = Reader::new(&mut *input, path, options)?;
         let (mut lines, mut count, is_direct) = (Lines::default(), 0, !maker.needs_executor);
         let task = self.settings.begin_task("COPY FROM", Some(table.name()));
+        let mut rows = self.edit().append(table.table().clone());
+        rows.blame_rows();
+        rows.set_explicit_values(self.settings.explicit_values());
+        let (rows, mut has_ended) = (RefCell::new(rows), false);
+        let mut skipped = options.skipping.map(|rules| Skipped::new(self, rules));
         let mut read = |insert: &mut InsertRow<'_>| {
             self.evaluating(maker.slots, |evaluate| {
                 let mut record = Record::default();
@@ -280,6 +294,17 @@ impl Ddl<'_> {
                     count += 1;
                     if count % CHECK_ROWS == 0 {
                         self.waiter.check_interrupt().or_sql()?;
+                    }
+                    if let Some(skipped) = skipped
+                        .as_mut()
+                        .filter(|_| record.fields.len() <= names.len())
+                        && let Some(field) = maker.bad_field(&record, evaluate)?
+                    {
+                        skipped.add(records.line(), &field)?;
+                        if maker.spend_defaults(evaluate)? {
+                            rows.borrow_mut().skip_number().or_sql()?;
+                        }
+                        continue;
                     }
                     if record.fields.len() != names.len() {
                         return Err(faults::wrong_width(&record, &names, options));
@@ -301,22 +326,22 @@ impl Ddl<'_> {
                         lines.add_row(records.line());
                         task.count_row();
                         insert(row)?;
+                    } else if maker.spend_defaults(evaluate)? {
+                        rows.borrow_mut().skip_number().or_sql()?;
                     }
                 }
-                Ok(())
+                skipped.as_ref().map_or(Ok(()), Skipped::report)
             })
         };
-        let (mut rows, mut has_ended) = (self.edit().append(table.table().clone()), false);
-        rows.blame_rows();
-        rows.set_explicit_values(self.settings.explicit_values());
         let read = match is_direct {
-            true => read(&mut |row| rows.push(row).or_sql()).map(|()| None),
+            true => read(&mut |row| rows.borrow_mut().push(row).or_sql()).map(|()| None),
             false => self
                 .insert_through_executor(table, "", &mut |insert| {
                     read(insert).inspect(|()| has_ended = true)
                 })
                 .map(Some),
         };
+        let rows = rows.into_inner();
         if let Some(number) = rows.last_number() {
             (self.settings).note_value(table.table().stable_id().0, number, true);
         }

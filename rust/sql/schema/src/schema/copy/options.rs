@@ -1,12 +1,13 @@
 //! The options of COPY.
 
-use aurora_datum::{Encoding, Error, Result, SqlState};
+use aurora_datum::{Context, Datum, Encoding, Error, Result, SqlState, Type};
 use aurora_sql_syntax::error::{fail, syntax_error};
 use aurora_sql_syntax::{CopyArgument, refuse};
 
 use super::format::Format;
 
-const NAMES: &str = "format freeze delimiter null header quote escape force_quote force_not_null force_null encoding";
+const NAMES: &str = "format freeze delimiter null header quote escape force_quote force_not_null force_null encoding \
+    default on_error reject_limit log_verbosity";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Header {
@@ -16,15 +17,37 @@ pub(super) enum Header {
     Matching,
 }
 
+/// Which of the rows that ON_ERROR skips get a notice.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verbosity {
+    Silent,
+    /// Only their number does.
+    Default,
+    Verbose,
+}
+
+/// `ON_ERROR ignore`.
+#[derive(Clone, Copy)]
+pub(super) struct Skipping {
+    /// The most rows that it may skip.
+    pub limit: Option<u64>,
+    pub verbosity: Verbosity,
+}
+
 pub(super) struct Options {
     pub format: Format,
     /// If set, `format` does not apply.
     pub is_binary: bool,
     pub header: Header,
+    pub skipping: Option<Skipping>,
     given: Given,
 }
 
 struct Given(Vec<(String, CopyArgument)>);
+
+fn invalid<T>(message: impl Into<String>) -> Result<T> {
+    fail(SqlState::INVALID_PARAMETER_VALUE, message)
+}
 
 impl Given {
     fn get(&self, name: &str) -> Option<&CopyArgument> {
@@ -52,6 +75,47 @@ impl Given {
             Some("false" | "off" | "0") | None => Ok(false),
             _ => syntax_error(format!("{name} requires a Boolean value")),
         }
+    }
+
+    /// The meaning of an option's word.
+    fn choice<T, const N: usize>(&self, name: &str, choices: [(&str, T); N]) -> Result<Option<T>> {
+        let Some(given) = self.text(name)? else {
+            return Ok(None);
+        };
+        match choices
+            .into_iter()
+            .find(|of| of.0.eq_ignore_ascii_case(given))
+        {
+            Some((_, meaning)) => Ok(Some(meaning)),
+            None => invalid(format!(
+                "COPY {} \"{given}\" not recognized",
+                name.to_ascii_uppercase()
+            )),
+        }
+    }
+
+    fn skipping(&self) -> Result<Option<Skipping>> {
+        let ignores = self.choice("on_error", [("stop", false), ("ignore", true)])? == Some(true);
+        let levels = [
+            ("silent", Verbosity::Silent),
+            ("default", Verbosity::Default),
+            ("verbose", Verbosity::Verbose),
+        ];
+        let verbosity = self
+            .choice("log_verbosity", levels)?
+            .unwrap_or(Verbosity::Default);
+        let number = |text| Datum::parse(&Context::default(), text, Type::Int8);
+        let limit = match self.text("reject_limit")?.map(number).transpose()? {
+            Some(Datum::Int(limit @ ..=0)) => {
+                return invalid(format!("REJECT_LIMIT ({limit}) must be greater than zero"));
+            }
+            Some(_) if !ignores => {
+                return invalid("COPY REJECT_LIMIT requires ON_ERROR to be set to IGNORE");
+            }
+            Some(Datum::Int(limit)) => Some(limit.unsigned_abs()),
+            _ => None,
+        };
+        Ok(ignores.then_some(Skipping { limit, verbosity }))
     }
 
     fn byte(&self, name: &str, default: u8) -> Result<u8> {
@@ -86,9 +150,31 @@ impl Given {
                 "COPY's delimiter, quote and null marker could be mistaken for each other or for an escape; choose others",
             );
         }
+        let default = self.text("default")?;
+        if let Some(default) = default {
+            if default.contains(['\n', '\r']) {
+                return invalid("COPY's default marker cannot have a line ending");
+            }
+            let has = |byte: u8| default.as_bytes().contains(&byte);
+            refuse(&[
+                (
+                    has(delimiter),
+                    "a default marker that contains the delimiter",
+                ),
+                (
+                    is_csv && has(quote),
+                    "a default marker that contains the quote",
+                ),
+                (
+                    default == null,
+                    "a default marker that is also the null marker",
+                ),
+            ])?;
+        }
         Ok(Format {
             delimiter,
             null: null.to_owned(),
+            default: default.map(str::to_owned),
             csv: is_csv.then_some((quote, self.byte("escape", quote)?)),
             encoding: self
                 .text("encoding")?
@@ -132,11 +218,17 @@ impl Options {
             _ if given.switch("header")? => Header::Present,
             _ => Header::Absent,
         };
-        if is_binary && (header != Header::Absent || given.has_any("delimiter null")) {
-            return syntax_error("COPY's binary format has no header, delimiter or null marker");
+        if is_binary && (header != Header::Absent || given.has_any("delimiter null default")) {
+            return syntax_error(
+                "COPY's binary format has no header, delimiter, null marker or default marker",
+            );
+        }
+        let skipping = given.skipping()?;
+        if is_binary && skipping.is_some() {
+            return syntax_error("only ON_ERROR STOP is allowed in BINARY mode");
         }
         let is_for_other_direction = match writes_file {
-            true => header == Header::Matching || given.has_any("force_null force_not_null"),
+            true => header == Header::Matching || given.has_any("default"),
             false => given.has_any("force_quote"),
         };
         refuse(&[
@@ -149,10 +241,18 @@ impl Options {
                 "this option in this direction of COPY",
             ),
         ])?;
+        let mut for_reading = ["on_error", "force_null", "force_not_null"].into_iter();
+        if let Some(name) = for_reading.find(|name| writes_file && given.has_any(name)) {
+            return invalid(format!(
+                "COPY {} cannot be used with COPY TO",
+                name.to_ascii_uppercase()
+            ));
+        }
         Ok(Options {
             format: given.format(is_csv, encoding)?,
             is_binary,
             header,
+            skipping,
             given,
         })
     }

@@ -1,7 +1,7 @@
 //! Turns the records of a COPY into rows of its table.
 
 use aurora_datum::{
-    Coercion, Context, Datum, Error, Modifier, Result, Type, apply_modifier, decode_text,
+    Coercion, Context, Datum, Error, Modifier, Result, SqlState, Type, apply_modifier, decode_text,
 };
 use aurora_page::{DataType, Value};
 use aurora_sql_binder::{DomainRule, bind_domain_rules};
@@ -13,7 +13,9 @@ use aurora_sql_syntax::refuse;
 use sqlparser::ast;
 
 use super::faults;
-use super::format::Record;
+use super::format::{BAD_FORMAT, Record};
+use super::options::Options;
+use super::skipped::{BadField, blames_value};
 use crate::schema::Ddl;
 
 /// Where the values of a column come from.
@@ -25,6 +27,15 @@ enum Source {
     Number,
 }
 
+/// Where the value comes from if a field asks for its column's default.
+enum Fallback {
+    Source(Source),
+    /// The column has no default.
+    None,
+    /// The user may not use the column's sequence. It has the error's text.
+    Forbidden(String),
+}
+
 pub(super) struct RowMaker<'a> {
     table: &'a SqlTable,
     context: &'a Context,
@@ -32,6 +43,9 @@ pub(super) struct RowMaker<'a> {
     /// Whether the executor writes the rows, one at a time. It then checks for nulls, after any triggers.
     pub needs_executor: bool,
     sources: Vec<Source>,
+    /// For each field, its column. With a default marker, each has a fallback too.
+    positions: &'a [usize],
+    fallbacks: Vec<Fallback>,
     domains: Vec<(usize, Expr)>,
     condition: Option<Expr>,
     /// The slots that its expressions need.
@@ -43,75 +57,184 @@ impl Ddl<'_> {
     pub(super) fn row_maker<'t>(
         &'t self,
         table: &'t SqlTable,
-        positions: &[usize],
+        positions: &'t [usize],
         condition: Option<&ast::Expr>,
-        is_binary: bool,
+        options: &Options,
     ) -> Result<RowMaker<'t>> {
         let (mut sources, mut slots) = (Vec::new(), 0);
         for (position, column) in table.columns.iter().enumerate() {
             sources.push(
-                match (
-                    positions.iter().position(|listed| *listed == position),
-                    &column.effective_default(),
-                ) {
-                    (Some(field), _) if column.names_objects() => {
+                match positions.iter().position(|listed| *listed == position) {
+                    Some(field) if column.names_objects() => {
                         slots = slots.max(1);
-                        Source::Name(field, Box::new(name_lookup(column, is_binary)?))
+                        Source::Name(field, Box::new(name_lookup(column, options.is_binary)?))
                     }
-                    (Some(field), _) => Source::Field(field),
-                    (None, ColumnDefault::Auto { .. }) => Source::Number,
-                    (None, ColumnDefault::None) => Source::Default(Expr::null(column.ty)),
-                    (None, ColumnDefault::Value(value)) => {
-                        Source::Default(Expr::constant(value.clone(), column.ty))
-                    }
-                    (None, ColumnDefault::Expression(text)) => {
-                        let (expr, needed) = self.bound_default(text, column)?;
-                        slots = needed.max(slots);
-                        Source::Default(expr)
-                    }
+                    Some(field) => Source::Field(field),
+                    None => (self.default_source(column, &mut slots)?)
+                        .unwrap_or_else(|| Source::Default(Expr::null(column.ty))),
                 },
             );
         }
+        let mut fallbacks = Vec::new();
+        for position in positions
+            .iter()
+            .filter(|_| options.format.default.is_some())
+        {
+            fallbacks.push(self.fallback(table, *position, &mut slots)?);
+        }
         let domains = domain_tests(self, table, &sources, &mut slots)?;
-        let condition = condition
-            .map(|tree| self.copy_condition(tree, table, &sources))
-            .transpose()?;
-        let slots = condition.as_ref().map_or(slots, |of| of.1.max(slots));
-        Ok(RowMaker {
+        let mut maker = RowMaker {
             table,
             context: self.context,
-            is_binary,
-            needs_executor: table.needs_executor() || sources.iter().any(|of| matches!(of, Source::Default(expr) if expr.contains(&Expr::is_volatile_routine))),
+            is_binary: options.is_binary,
+            needs_executor: false,
             sources,
+            positions,
+            fallbacks,
             domains,
-            condition: condition.map(|of| of.0),
+            condition: None,
             slots,
-        })
+        };
+        let calls_routine = |of: &Source| matches!(of, Source::Default(expr) if expr.contains(&Expr::is_volatile_routine));
+        let needs_executor =
+            table.needs_executor() || maker.all_sources().any(|(_, of)| calls_routine(of));
+        maker.needs_executor = needs_executor;
+        if let Some(tree) = condition {
+            let (condition, slots) = self.copy_condition(tree, &maker)?;
+            (maker.condition, maker.slots) = (Some(condition), slots.max(maker.slots));
+        }
+        Ok(maker)
+    }
+
+    /// `None` if the column has no default. It raises `slots` to the number that the default needs.
+    fn default_source(&self, column: &SqlColumn, slots: &mut usize) -> Result<Option<Source>> {
+        Ok(Some(match column.effective_default() {
+            ColumnDefault::None => return Ok(None),
+            ColumnDefault::Auto { .. } => Source::Number,
+            ColumnDefault::Value(value) => Source::Default(Expr::constant(value, column.ty)),
+            ColumnDefault::Expression(text) => {
+                let (expr, needed) = self.bound_default(&text, column)?;
+                *slots = needed.max(*slots);
+                Source::Default(expr)
+            }
+        }))
+    }
+
+    fn fallback(&self, table: &SqlTable, position: usize, slots: &mut usize) -> Result<Fallback> {
+        Ok(
+            match self.default_source(&table.columns[position], slots)? {
+                None => Fallback::None,
+                Some(Source::Number) => match self.require_numbers(table) {
+                    Err(error) if error.state() == SqlState::INSUFFICIENT_PRIVILEGE => {
+                        Fallback::Forbidden(error.message().to_owned())
+                    }
+                    allowed => allowed.map(|()| Fallback::Source(Source::Number))?,
+                },
+                Some(source) => Fallback::Source(source),
+            },
+        )
     }
 
     /// Binds the condition after WHERE. Returns it with the number of its slots.
-    fn copy_condition(
-        &self,
-        tree: &ast::Expr,
-        table: &SqlTable,
-        sources: &[Source],
-    ) -> Result<(Expr, usize)> {
+    fn copy_condition(&self, tree: &ast::Expr, maker: &RowMaker<'_>) -> Result<(Expr, usize)> {
+        let table = maker.table;
         let (condition, slots) = self.bind_on_row(tree, table.name(), &table.columns, true)?;
-        let is_computed_later = |slot: usize| match sources.get(slot) {
-            None | Some(Source::Field(_) | Source::Name(..)) => false,
-            Some(Source::Default(expr)) => {
-                expr.is_volatile() || table.columns[slot].generation.is_some()
+        let is_computed_later = |position: usize, source: &Source| match source {
+            Source::Field(_) | Source::Name(..) => false,
+            Source::Default(expr) => {
+                expr.is_volatile() || table.columns[position].generation.is_some()
             }
-            Some(_) => true,
+            Source::Number => true,
         };
-        let reads_one = condition
-            .contains(&|part| matches!(part.kind, ExprKind::Slot(slot) if is_computed_later(slot)));
+        let read = condition.slots();
+        let reads_one = (maker.all_sources())
+            .any(|(at, source)| read.contains(&at) && is_computed_later(at, source));
         refuse(&[(reads_one, "a condition of COPY on a generated value")])?;
         Ok((condition, slots))
     }
 }
 
 impl RowMaker<'_> {
+    /// Each source that a column may have, with the column's position.
+    fn all_sources(&self) -> impl Iterator<Item = (usize, &Source)> {
+        let fallbacks = self.positions.iter().zip(&self.fallbacks);
+        let fallbacks = fallbacks.filter_map(|(position, fallback)| match fallback {
+            Fallback::Source(source) => Some((*position, source)),
+            _ => None,
+        });
+        self.sources.iter().enumerate().chain(fallbacks)
+    }
+
+    /// Where a record's value for a column comes from.
+    #[inline]
+    fn source(&self, record: &Record, position: usize) -> Result<&Source> {
+        let mut fields = record.defaults.iter();
+        match fields.find(|field| self.positions[**field] == position) {
+            None => Ok(&self.sources[position]),
+            Some(field) => self.fallback(*field),
+        }
+    }
+
+    fn fallback(&self, field: usize) -> Result<&Source> {
+        match &self.fallbacks[field] {
+            Fallback::Source(source) => Ok(source),
+            Fallback::Forbidden(message) => {
+                Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+            }
+            Fallback::None => {
+                let name = &self.table.columns[self.positions[field]].name;
+                Err(
+                    Error::new(BAD_FORMAT, "unexpected default marker in COPY data")
+                        .with_detail(format!("Column \"{name}\" has no default value.")),
+                )
+            }
+        }
+    }
+
+    /// The first field of a text record that is no value of its column's type or domain. The record may lack fields.
+    pub fn bad_field<'e: 'r, 'r>(
+        &'e self,
+        record: &'r Record,
+        evaluate: &mut Evaluate<'_, 'e>,
+    ) -> Result<Option<BadField<'r>>> {
+        for (field, position) in (0..record.fields.len()).zip(self.positions) {
+            let (bytes, column) = (record.field(field), &self.table.columns[*position]);
+            let value = match self.source(record, *position)? {
+                Source::Field(_) => self.read_field(bytes, column),
+                Source::Name(_, of) => self.look_up(bytes, of, evaluate),
+                Source::Default(_) | Source::Number => continue,
+            };
+            let is_bad = match (value, self.domains.iter().find(|of| of.0 == *position)) {
+                (Err(error), _) if blames_value(&error) => true,
+                (Err(error), _) => return Err(error),
+                (Ok(_), None) => false,
+                (Ok(value), Some((_, test))) => match evaluate(test, &[value]) {
+                    Err(error) if error.state().0.starts_with("23") => true,
+                    tested => tested.map(|_| false)?,
+                },
+            };
+            if is_bad {
+                let (column, text) = (&column.name, bytes.map(decode_text).transpose()?);
+                return Ok(Some(BadField { column, text }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Computes the defaults of the columns without a field, as PostgreSQL does for a row that it skips. So that row
+    /// uses up its numbers. Returns whether one of the table's own counter is among them, which the caller must take.
+    pub fn spend_defaults<'e>(&'e self, evaluate: &mut Evaluate<'_, 'e>) -> Result<bool> {
+        let mut takes_number = false;
+        for (source, column) in self.sources.iter().zip(&self.table.columns) {
+            match source {
+                Source::Default(expr) if expr.is_volatile() => drop(evaluate(expr, &[])?),
+                Source::Number => takes_number = !column.hidden,
+                _ => {}
+            }
+        }
+        Ok(takes_number)
+    }
+
     /// Whether a record passes WHERE. One that does not need not satisfy the constraints.
     #[inline]
     pub fn wants<'e>(&'e self, record: &Record, evaluate: &mut Evaluate<'_, 'e>) -> Result<bool> {
@@ -129,8 +252,8 @@ impl RowMaker<'_> {
         evaluate: &mut Evaluate<'_, 'e>,
     ) -> Result<Vec<Datum>> {
         let mut values = Vec::with_capacity(self.sources.len());
-        for (source, column) in self.sources.iter().zip(&self.table.columns) {
-            values.push(match source {
+        for (position, column) in self.table.columns.iter().enumerate() {
+            values.push(match self.source(record, position)? {
                 Source::Field(field) => self.read_field(record.field(*field), column)?,
                 Source::Name(field, of) => self.look_up(record.field(*field), of, evaluate)?,
                 Source::Default(expr) if !expr.is_volatile() => evaluate(expr, &[])?,
@@ -152,9 +275,8 @@ impl RowMaker<'_> {
             .then(|| decode_text(&record.bytes).ok())
             .flatten();
         let mut row = Vec::with_capacity(self.sources.len());
-        for (position, source) in self.sources.iter().enumerate() {
-            let column = &table.columns[position];
-            row.push(match source {
+        for (position, column) in table.columns.iter().enumerate() {
+            row.push(match self.source(record, position)? {
                 Source::Field(field) => {
                     let text = text.and_then(|text| record.field_in(text, *field));
                     match text.and_then(|text| plain_value(text, column, self.context)) {
@@ -174,7 +296,8 @@ impl RowMaker<'_> {
             });
         }
         for (position, test) in &self.domains {
-            let value = match &self.sources[*position] {
+            let value = match self.source(record, *position)? {
+                Source::Number => continue,
                 Source::Name(field, of) => self.look_up(record.field(*field), of, evaluate)?,
                 _ => table.columns[*position].to_datum(row[*position].as_ref())?,
             };
