@@ -85,7 +85,7 @@ pub use change::triggers::{
 pub use change::write::{stored_value, with_row_if_readable};
 pub use change::writer_context::writing_in;
 pub(crate) use change::writer_context::{lenient_context, writer_context};
-pub use explain::{Explain, ExplainFormat, Explained};
+pub use explain::{Explain, ExplainFormat, Explained, RowFormat};
 pub(crate) use expression::invocation::trigger_depth;
 pub use expression::invocation::{
     Invocation, Returned, RoutineRunner, Series, SetRows, TriggerData, Unread, check_routine_depth,
@@ -113,6 +113,9 @@ use spill::RowQueue;
 const FETCH_BYTES_MAX: usize = 16 << 20;
 /// The same while memory is tight. A client that stops reading keeps its last fetch.
 const TIGHT_FETCH_BYTES: usize = 32 << 10;
+
+/// Gets the rows of a statement that EXPLAIN runs, unless those are meant for the client.
+type TakeRow<'a> = dyn FnMut(&[Datum]) -> Result<()> + 'a;
 
 /// What one execution of a statement is given.
 #[derive(Clone)]
@@ -315,21 +318,31 @@ pub fn explain(
     inputs: Inputs,
     explained: &Explained,
     host: &dyn Host,
-    take: &mut dyn FnMut(&[Datum]) -> Result<()>,
+    mut take: Option<&mut TakeRow<'_>>,
 ) -> Result<Vec<String>> {
     if !inputs.analyze {
         let run = Run::new(inputs);
         return State::new(&run).enter(host, |env, _| {
             env.check_privileges()?;
-            explain::statement(env, explained, None)
+            explain::statement(env, explained, None, None)
         });
     }
     let meter = Meter::start(true);
+    let (statement, context) = (inputs.statement.clone(), inputs.context.clone());
+    let (columns, mut buffer) = (statement.columns.as_deref().unwrap_or_default(), Vec::new());
+    let mut serialized = explained.options.serialize.map(explain::Serialized::new);
     let mut execution = Execution::start(inputs, host)?;
-    execution.each_row(host, take)?;
+    execution.each_row(host, |row| match (&mut take, &mut serialized) {
+        (Some(take), _) => take(row),
+        (None, Some(serialized)) => serialized.add((row, columns), &context, &mut buffer),
+        (None, None) => Ok(()),
+    })?;
     let ran = Some((meter.stop(), execution.changed_rows()));
-    execution
-        .with_state(|state| state.enter(host, |env, _| explain::statement(env, explained, ran)))
+    execution.with_state(|state| {
+        state.enter(host, |env, _| {
+            explain::statement(env, explained, ran, serialized)
+        })
+    })
 }
 
 /// Lets `work` compute many expressions without tables, parameters or subqueries. Sequences need `within`.

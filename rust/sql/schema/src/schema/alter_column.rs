@@ -50,7 +50,7 @@ impl Alteration<'_> {
         }
         self.ddl.note_new_default(self.table.name(), def)?;
         self.reload()?;
-        self.ddl.note_compression(self.table.name(), def, clauses)?;
+        self.ddl.note_storage(self.table.name(), def, clauses)?;
         self.enforce_type(&name)?;
         new.constraints
             .into_iter()

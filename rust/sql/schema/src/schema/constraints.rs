@@ -162,7 +162,7 @@ impl<'t> Constraint<'t> {
             no_inherit: _,
             enforced,
         } = check;
-        reject(&[(enforced.is_some(), "ENFORCED")])?;
+        refuse(&[(*enforced == Some(false), "NOT ENFORCED")])?;
         Ok(Constraint::new(
             name.as_ref(),
             Vec::new(),
@@ -176,8 +176,15 @@ impl<'t> Constraint<'t> {
             key.match_kind == Some(ast::ConstraintReferenceMatchKind::Partial),
             "MATCH PARTIAL",
         )])?;
+        // Of the constraints with a timing, only a foreign key may say that it is enforced.
+        let characteristics = key
+            .characteristics
+            .map(|of| ast::ConstraintCharacteristics {
+                enforced: of.enforced.filter(|is_enforced| !is_enforced),
+                ..of
+            });
         Ok(Constraint {
-            timing: timing(key.characteristics.as_ref())?,
+            timing: timing(characteristics.as_ref())?,
             ..Constraint::new(
                 key.name.as_ref(),
                 key.columns.clone(),
@@ -196,7 +203,10 @@ pub(super) fn timing(characteristics: Option<&ast::ConstraintCharacteristics>) -
     else {
         return Ok(Timing::Immediate);
     };
-    reject(&[(enforced.is_some(), "ENFORCED")])?;
+    refuse(&[
+        (*enforced == Some(false), "NOT ENFORCED"),
+        (enforced.is_some(), "ENFORCED on this kind of constraint"),
+    ])?;
     match (deferrable, initially) {
         (Some(false), Some(ast::DeferrableInitial::Deferred)) => {
             syntax_error("a constraint that is INITIALLY DEFERRED must be DEFERRABLE")

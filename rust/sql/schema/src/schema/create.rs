@@ -147,7 +147,7 @@ impl Ddl<'_> {
             .or_sql()?;
         declared
             .iter()
-            .try_for_each(|(def, clauses)| self.note_compression(name, def, clauses))?;
+            .try_for_each(|(def, clauses)| self.note_storage(name, def, clauses))?;
         defs.iter()
             .try_for_each(|def| self.note_new_default(name, def))?;
         self.enforce_types(name)?;
@@ -156,20 +156,21 @@ impl Ddl<'_> {
             .try_for_each(|sequence| self.attach(name, sequence))
     }
 
-    /// Records the COMPRESSION clause of a new column.
-    pub(super) fn note_compression(
+    /// Records the clauses STORAGE and COMPRESSION of a new column.
+    pub(super) fn note_storage(
         &self,
         table: &str,
         def: &ast::ColumnDef,
         clauses: &Clauses,
     ) -> Result<()> {
-        clauses.compression.clone().map_or(Ok(()), |method| {
-            self.tune_column(
-                &*self.table(table)?,
-                &name_of(&def.name),
-                &ColumnTuning::Compression(method),
-            )
-        })
+        let actions = [
+            clauses.storage.clone().map(ColumnTuning::Storage),
+            clauses.compression.clone().map(ColumnTuning::Compression),
+        ];
+        for action in actions.iter().flatten() {
+            self.tune_column(&*self.table(table)?, &name_of(&def.name), action)?;
+        }
+        Ok(())
     }
 
     fn table_spec(

@@ -147,6 +147,7 @@ impl Ddl<'_> {
         options: Explain,
         take: &mut dyn FnMut(&[Datum]) -> Result<()>,
     ) -> Result<Vec<String>> {
+        let held = aurora_memory::held();
         // The estimates are kept by address, so the plan must be in its final place.
         let (mut statement, mut record, began) =
             (Arc::new(statement), Record::default(), Instant::now());
@@ -159,13 +160,14 @@ impl Ddl<'_> {
             options,
             estimates: record.estimates,
             planning: began.elapsed(),
+            planning_bytes: aurora_memory::held().saturating_sub(held),
         };
         let inputs = Inputs {
             analyze: options.analyze,
             is_timed: options.timing,
             ..self.inputs(statement, parameters)
         };
-        explain(inputs, &explained, self.waiter.0, take)
+        explain(inputs, &explained, self.waiter.0, Some(take))
     }
 
     /// Binds a query whose result's enums cannot change until the transaction ends.

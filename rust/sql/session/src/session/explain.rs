@@ -1,7 +1,7 @@
 //! Reads the options of `EXPLAIN`, and gives its result.
 
 use aurora_datum::{Datum, Result, SqlState, Type};
-use aurora_sql_execute::{Explain, ExplainFormat};
+use aurora_sql_execute::{Explain, ExplainFormat, RowFormat};
 use aurora_sql_plan::OutputColumn;
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::tables::{CreateTable, TableStatement};
@@ -74,6 +74,22 @@ pub(super) fn explained(
             "timing" => timing = Some(flag()?),
             "summary" => summary = Some(flag()?),
             "settings" => explain.settings = flag()?,
+            "memory" => explain.memory = flag()?,
+            "generic_plan" => explain.is_generic = flag()?,
+            "serialize" => {
+                explain.serialize = match argument.as_str() {
+                    _ if option.arg.is_none() => Some(RowFormat::Text),
+                    "text" => Some(RowFormat::Text),
+                    "binary" => Some(RowFormat::Binary),
+                    "none" | "off" => None,
+                    _ => {
+                        let fault = format!(
+                            "SERIALIZE has no format \"{argument}\"; use TEXT, BINARY or NONE"
+                        );
+                        return fail(SqlState::INVALID_PARAMETER_VALUE, fault);
+                    }
+                }
+            }
             // The commit writes the redo, so no operator has any to show.
             "wal" => wal = flag()?,
             "format" => match argument.as_str() {
@@ -96,8 +112,16 @@ pub(super) fn explained(
             }
         }
     }
-    if (wal || timing == Some(true)) && !explain.analyze {
-        let name = if wal { "WAL" } else { "TIMING" };
+    if explain.is_generic && explain.analyze {
+        let fault = "EXPLAIN options ANALYZE and GENERIC_PLAN cannot be used together";
+        return fail(SqlState::INVALID_PARAMETER_VALUE, fault);
+    }
+    let measured = [
+        ("WAL", wal),
+        ("TIMING", timing == Some(true)),
+        ("SERIALIZE", explain.serialize.is_some()),
+    ];
+    if let Some((name, _)) = measured.iter().find(|of| of.1 && !explain.analyze) {
         return fail(
             SqlState::INVALID_PARAMETER_VALUE,
             format!("EXPLAIN option {name} requires ANALYZE"),

@@ -80,8 +80,9 @@ impl Prepared {
         context: &Context,
         host_functions: &HostFunctions,
     ) -> Result<Prepared> {
-        let began = Instant::now();
+        let (began, held) = (Instant::now(), aurora_memory::held());
         let (tree, options) = data_statement(tree, path.dialect)?;
+        let is_generic = options.is_some_and(|of| of.is_generic);
         let mut explained = options.map(|options| (options, Instant::now(), Record::default()));
         let (db, waiter) = (statistics.db()?, statistics.waiter);
         let cluster = db.cluster().or_sql()?;
@@ -101,10 +102,13 @@ impl Prepared {
             Some(variables) => bind_embedded(request.text, tree, &names, variables, &types)?,
             None => bind(request.text, tree, &names, &types)?,
         });
-        if !statement.parameters.is_empty() && request.embedding.is_none() {
+        if !statement.parameters.is_empty() && request.embedding.is_none() && !is_generic {
             request.check_count(path.dialect.parameter_count(request.text))?;
         }
-        let parameters = request.values_to_plan(&statement.parameters, context);
+        let parameters = match is_generic {
+            true => None,
+            false => request.values_to_plan(&statement.parameters, context),
+        };
         let values = Values {
             parameters: parameters.as_deref(),
             context,
@@ -122,6 +126,7 @@ impl Prepared {
                 options,
                 estimates: record.estimates,
                 planning: began.elapsed(),
+                planning_bytes: aurora_memory::held().saturating_sub(held),
             };
             Box::new((explained, explain::column(options, path.dialect)))
         });

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Context, Error, Field, Result, SqlState};
+use aurora_datum::{Context, Datum, Error, Field, Result, SqlState};
 use aurora_engine::{Attempt, EngineError, Isolation};
 use aurora_runtime::Error as ClusterError;
 use aurora_session::{Host, Options, Transaction, Via};
@@ -382,7 +382,10 @@ impl SqlDatabase {
             .as_ref()
             .map(|of| of.0.options)
             .unwrap_or_default();
-        let mut parameters = request.values(&statement.parameters, &context)?;
+        let mut parameters = match options.is_generic {
+            true => vec![Datum::Null; statement.parameters.len()],
+            false => request.values(&statement.parameters, &context)?,
+        };
         self.cut_name_values(
             (&mut parameters, &statement.parameters),
             txn,
@@ -399,7 +402,7 @@ impl SqlDatabase {
             is_timed: options.timing,
         };
         if let Some((explained, column)) = prepared.explain.as_deref() {
-            let rows = aurora_sql_execute::explain(inputs, explained, host, &mut |_| Ok(()))?;
+            let rows = aurora_sql_execute::explain(inputs, explained, host, None)?;
             return Ok(super::explain::outcome(column.clone(), rows));
         }
         if prepared.runs_on_demand(request.reading) || prepared.cursor_reads_settings(request) {

@@ -56,6 +56,9 @@ impl Reader<'_> {
                 ("locale", _) => locale = Some(value),
                 ("lc_collate", _) => options.collate = Some(value),
                 ("lc_ctype", _) => options.ctype = Some(value),
+                ("icu_rules" | "builtin_locale", _) => {
+                    return Err(Error::unsupported(format!("CREATE DATABASE with {option}")));
+                }
                 ("encoding" | "locale_provider" | "strategy" | "oid", _) => {
                     return Err(Error::unsupported(format!(
                         "CREATE DATABASE with {option} {value}"

@@ -59,7 +59,14 @@ impl Dialect for Postgres {
         is_custom_type_typed_string(keyword: Keyword, qualified: bool) -> bool;
         supports_string_literal_column_alias(explicit: bool) -> bool;
         supports_string_literal_table_alias(explicit: bool) -> bool;
-        prec_value(precedence: Precedence) -> u8;
+    }
+
+    fn prec_value(&self, precedence: Precedence) -> u8 {
+        match precedence {
+            // A subscript ends at this precedence, and may have any operator.
+            Precedence::Colon => self.prec_unknown(),
+            other => BASE.prec_value(other),
+        }
     }
 
     fn dialect(&self) -> TypeId {

@@ -1,6 +1,6 @@
 //! The statements that prescribe something for later sessions and objects: settings, limits and default privileges.
 
-use aurora_datum::{Context, Datum, Result, SqlState, Type};
+use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
 use sqlparser::tokenizer::Token;
 
 use super::privileges::Securable;
@@ -105,6 +105,9 @@ impl Reader<'_> {
             ("types", Securable::Type),
             ("schemas", Securable::Schema),
         ];
+        if self.take("large objects") {
+            return Err(Error::unsupported("a default privilege on large objects"));
+        }
         let kind = self.expect_choice(kinds)?;
         Ok(RoleStatement::DefaultPrivileges(
             creators.unwrap_or_else(|| vec![RoleName::CurrentUser]),

@@ -108,13 +108,15 @@ impl Reader<'_> {
             DomainAction::SetDefault(Some(self.expr_before_clauses()?))
         } else if self.take("drop default") {
             DomainAction::SetDefault(None)
-        } else if self.take("set not null") {
-            DomainAction::SetNotNull(true)
         } else if self.take("drop not null") {
             DomainAction::SetNotNull(false)
+        } else if self.take("set not null") || self.take("add not null") {
+            DomainAction::SetNotNull(true)
         } else if self.take("add") {
+            let name = self.constraint_name()?;
+            refuse(&[(self.take("not null"), "adding a named NOT NULL constraint")])?;
             DomainAction::AddCheck {
-                name: self.constraint_name()?,
+                name,
                 condition: self.domain_check()?,
                 is_valid: !self.take("not valid"),
             }

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use aurora_runtime::NodeReport;
 use aurora_sql_syntax::recurse;
 
-use super::report::{Actual, Entry, Report};
+use super::report::{Actual, Entry, Report, milliseconds};
 use super::{Explain, ExplainFormat};
 
 struct Document {
@@ -75,9 +75,22 @@ impl Report {
                         }
                     });
                 }
-                for (label, time) in self.times(options) {
-                    document.value(label, format_args!("{time:.3}"));
+                if let Some(size) = self.planning_kilobytes {
+                    document.nested("Planning", Within::Object, ['{', '}'], |document| {
+                        document.value("Memory Used", size);
+                        document.value("Memory Allocated", size);
+                    });
                 }
+                let [planning, execution] = self.times(options);
+                document.time(planning);
+                if let Some(of) = &self.serialized {
+                    document.nested("Serialization", Within::Object, ['{', '}'], |document| {
+                        document.time(options.timing.then(|| ("Time", milliseconds(of.time))));
+                        document.value("Output Volume", of.kilobytes());
+                        document.value("Format", quoted(of.format_name()));
+                    });
+                }
+                document.time(execution);
             });
         });
         document.text
@@ -123,6 +136,13 @@ impl Document {
             self.end_tag(key);
         } else {
             self.text += &value.to_string();
+        }
+    }
+
+    /// Some milliseconds with their key, if they are shown.
+    fn time(&mut self, shown: Option<(&str, f64)>) {
+        if let Some((key, time)) = shown {
+            self.value(key, format_args!("{time:.3}"));
         }
     }
 

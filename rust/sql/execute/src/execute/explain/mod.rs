@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `scan`, `operators`, `change`, `identity` | what each operator does |
 //! | `report`, `document` | the described plan, as text and as JSON, YAML or XML |
+//! | `serialize` | the cost of sending the rows |
 
 mod change;
 mod document;
@@ -11,6 +12,7 @@ mod identity;
 mod operators;
 mod report;
 mod scan;
+mod serialize;
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -25,6 +27,8 @@ use super::env::{Env, address};
 use super::operator::output_slots;
 use super::work::{Cost, Counts};
 use report::{Actual, Entry, Report, Subplan};
+pub use serialize::RowFormat;
+pub(super) use serialize::Serialized;
 
 /// The options of `EXPLAIN`.
 #[derive(Clone, Copy, Default)]
@@ -41,6 +45,11 @@ pub struct Explain {
     pub summary: bool,
     pub buffers: bool,
     pub settings: bool,
+    /// Whether the memory of planning is shown.
+    pub memory: bool,
+    /// Whether the plan is for any values of the parameters, which then need none.
+    pub is_generic: bool,
+    pub serialize: Option<RowFormat>,
     pub format: ExplainFormat,
 }
 
@@ -58,6 +67,8 @@ pub struct Explained {
     pub options: Explain,
     pub estimates: Estimates,
     pub planning: Duration,
+    /// The memory that planning has kept.
+    pub planning_bytes: usize,
 }
 
 /// The rows that describe the running statement. `ran` has the cost of its execution and the rows that it has changed.
@@ -65,6 +76,7 @@ pub(super) fn statement(
     env: &mut Env<'_, '_>,
     explained: &Explained,
     ran: Option<(Cost, u64)>,
+    serialized: Option<Serialized>,
 ) -> Result<Vec<String>> {
     let (run, options) = (env.run, explained.options);
     let mut tree = Tree {
@@ -99,6 +111,10 @@ pub(super) fn statement(
         spilled_bytes: run.usage.spilled_bytes.load(Ordering::Relaxed),
         settings: options.settings.then(|| run.settings.changed_for_queries()),
         planning: explained.planning,
+        planning_kilobytes: options
+            .memory
+            .then_some(explained.planning_bytes.div_ceil(1024)),
+        serialized,
         execution: ran.map(|(cost, _)| cost.time),
     };
     Ok(match options.format {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use aurora_runtime::{ScanReport, plural};
 use aurora_sql_syntax::recurse;
 
-use super::{Details, Explain};
+use super::{Details, Explain, Serialized};
 use crate::execute::work::Cost;
 
 /// A statement's plan.
@@ -18,6 +18,8 @@ pub(super) struct Report {
     pub spilled_bytes: u64,
     pub settings: Option<Details>,
     pub planning: Duration,
+    pub planning_kilobytes: Option<usize>,
+    pub serialized: Option<Serialized>,
     pub execution: Option<Duration>,
 }
 
@@ -107,20 +109,35 @@ impl Report {
                 .map(|(name, value)| format!("{name} = '{value}'"));
             text.detail(0, "Settings", &Vec::from_iter(pairs).join(", "));
         }
-        for (label, time) in self.times(options) {
-            text.line(0, &format!("{label}: {time:.3} ms"));
+        if let Some(size) = self.planning_kilobytes {
+            text.line(0, "Planning:");
+            text.detail(2, "Memory", &format!("used={size}kB  allocated={size}kB"));
         }
+        let [planning, execution] = (self.times(options))
+            .map(|of| of.map(|(label, time)| format!("{label}: {time:.3} ms")));
+        text.lines.extend(planning);
+        if let Some(of) = &self.serialized {
+            let time = options
+                .timing
+                .then(|| format!("time={:.3} ms  ", milliseconds(of.time)));
+            let (time, size, format) = (time.unwrap_or_default(), of.kilobytes(), of.format_name());
+            text.detail(
+                0,
+                "Serialization",
+                &format!("{time}output={size}kB  format={format}"),
+            );
+        }
+        text.lines.extend(execution);
         text.lines
     }
 
     /// The milliseconds of the summary.
-    pub fn times(&self, options: Explain) -> impl Iterator<Item = (&'static str, f64)> {
+    pub fn times(&self, options: Explain) -> [Option<(&'static str, f64)>; 2] {
         let all = [
             ("Planning Time", Some(self.planning)),
             ("Execution Time", self.execution),
         ];
-        let shown = all.into_iter().filter(move |_| options.summary);
-        shown.filter_map(|(label, time)| Some((label, milliseconds(time?))))
+        all.map(|(label, time)| Some((label, milliseconds(time.filter(|_| options.summary)?))))
     }
 }
 

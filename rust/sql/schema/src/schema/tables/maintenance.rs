@@ -9,13 +9,27 @@ use aurora_datum::{Result, SqlState};
 use aurora_engine::Table;
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::predefined::CHECKPOINT;
-use aurora_sql_catalog::{FullName, member_relations, no_relation, tuning};
+use aurora_sql_catalog::{FullName, member_relations, no_relation, short_name, tuning};
 use aurora_sql_syntax::error::fail;
-use aurora_sql_syntax::tables::{MaintenanceWork, Tuning};
+use aurora_sql_syntax::tables::{MaintainedTable, MaintenanceWork, Tuning};
+use aurora_sql_system::settings::parse_number;
 use aurora_sql_system::{Directory, Relation, RelationKind};
 use sqlparser::ast::Ident;
 
 use crate::schema::Ddl;
+
+type Tables = Vec<Arc<Table>>;
+
+/// Validates BUFFER_USAGE_LIMIT, which has no effect.
+fn check_buffer_limit(text: &str) -> Result<()> {
+    match parse_number(text, "kB").map(|size| size.round() as i64) {
+        Some(0 | 128..=16_777_216) => Ok(()),
+        _ => fail(
+            SqlState::INVALID_PARAMETER_VALUE,
+            "BUFFER_USAGE_LIMIT option must be 0 or between 128 kB and 16777216 kB",
+        ),
+    }
+}
 
 impl Ddl<'_> {
     pub(in crate::schema) fn maintain(&self, work: &MaintenanceWork) -> Result<()> {
@@ -24,14 +38,27 @@ impl Ddl<'_> {
                 tables,
                 analyzes,
                 vacuums,
+                buffer_limit,
             } => {
-                let tables = self.maintained_tables(tables)?;
+                buffer_limit.as_deref().map_or(Ok(()), check_buffer_limit)?;
+                let (tables, alone) = self.maintained_tables(tables)?;
+                for table in alone.iter().filter(|of| *vacuums && of.is_partitioned) {
+                    let name = short_name(&table.name);
+                    let message =
+                        format!("VACUUM ONLY of partitioned table \"{name}\" has no effect");
+                    self.settings.notify("WARNING", SqlState("01000"), message);
+                }
                 if let Some(counters) = self.settings.counters().filter(|_| *vacuums) {
-                    tables
-                        .iter()
+                    (tables.iter().chain(&alone))
                         .for_each(|table| counters.note_vacuum(table, self.context.statement_us));
                 }
-                self.analyze_tables(if *analyzes { &tables } else { &[] })
+                if *analyzes {
+                    self.analyze_tables(&tables)?;
+                    alone
+                        .iter()
+                        .try_for_each(|table| self.analyze_alone(table))?;
+                }
+                Ok(())
             }
             MaintenanceWork::Reindex(kind, name, is_concurrent) => {
                 self.reindex(*kind, name, *is_concurrent)
@@ -60,28 +87,37 @@ impl Ddl<'_> {
     }
 
     /// A list of columns is validated, and all columns are analyzed. As in PostgreSQL, other relations are skipped.
-    fn maintained_tables(&self, named: &[(Vec<String>, Vec<String>)]) -> Result<Vec<Arc<Table>>> {
-        let (directory, mut tables) = (self.directory()?, Vec::new());
+    /// The tables that have ONLY come apart from the others.
+    fn maintained_tables(&self, named: &[MaintainedTable]) -> Result<(Tables, Tables)> {
+        let (directory, mut tables, mut alone) = (self.directory()?, Vec::new(), Vec::new());
         if named.is_empty() {
             tables = self.tables()?;
             tables
                 .retain(|table| FullName::of_stored(&table.name).database == self.path().database);
             tables.retain(|table| self.require_owner_of(table).is_ok());
         }
-        for (name, columns) in named {
+        for MaintainedTable {
+            name,
+            is_only,
+            columns,
+        } in named
+        {
             if let RelationKind::Table(table) = &self.relation_in(&directory, name)?.kind {
                 let columns =
                     Vec::from_iter(columns.iter().map(|name| Ident::with_quote('"', name)));
                 self.positions(&self.table(&table.name)?.columns, &columns)?;
                 self.require_owner_of(table)?;
-                tables.push(table.clone());
+                let list = if *is_only { &mut alone } else { &mut tables };
+                list.push(table.clone());
             }
         }
-        tables.retain(|table| !self.path().is_foreign(&FullName::of_stored(&table.name)));
-        Ok(tables)
+        for list in [&mut tables, &mut alone] {
+            list.retain(|table| !self.path().is_foreign(&FullName::of_stored(&table.name)));
+        }
+        Ok((tables, alone))
     }
 
-    /// Only committed rows and definitions are analyzed.
+    /// Analyzes tables with their partitions.
     pub(in crate::schema) fn analyze_tables(&self, tables: &[Arc<Table>]) -> Result<()> {
         for table in tables.iter().filter(|table| !table.is_draft()) {
             if table.is_partitioned {
@@ -89,11 +125,20 @@ impl Ddl<'_> {
                 partitions.retain(|own| tables.iter().all(|listed| listed.id != own.id));
                 aurora_sql_syntax::recurse(|| self.analyze_tables(&partitions))?;
             }
-            let _task = self.settings.begin_task("ANALYZE", Some(&table.name));
-            self.db().analyze(self.waiter, &table.name).or_sql()?;
-            if let Some(counters) = self.settings.counters() {
-                counters.note_analyze(table);
-            }
+            self.analyze_alone(table)?;
+        }
+        Ok(())
+    }
+
+    /// Only committed rows and definitions are analyzed.
+    fn analyze_alone(&self, table: &Arc<Table>) -> Result<()> {
+        if table.is_draft() {
+            return Ok(());
+        }
+        let _task = self.settings.begin_task("ANALYZE", Some(&table.name));
+        self.db().analyze(self.waiter, &table.name).or_sql()?;
+        if let Some(counters) = self.settings.counters() {
+            counters.note_analyze(table);
         }
         Ok(())
     }

@@ -62,10 +62,15 @@ const VACUUM: &[(&str, Values)] = &[
         "autovacuum_vacuum_insert_threshold",
         Between(-1.0, INTEGER_MAX),
     ),
+    (
+        "autovacuum_vacuum_max_threshold",
+        Between(-1.0, INTEGER_MAX),
+    ),
     ("autovacuum_vacuum_scale_factor", Between(0.0, 100.0)),
     ("autovacuum_vacuum_threshold", Between(0.0, INTEGER_MAX)),
     ("log_autovacuum_min_duration", Between(-1.0, INTEGER_MAX)),
     ("vacuum_index_cleanup", BooleanOrAuto),
+    ("vacuum_max_eager_freeze_failure_rate", Between(0.0, 1.0)),
     ("vacuum_truncate", Boolean),
 ];
 const TABLE: &[(&str, Values)] = &[

@@ -78,7 +78,7 @@ impl Ddl<'_> {
 
     /// This is all of REINDEX SYSTEM, because the catalog has no indexes.
     pub(super) fn check_reindexed_database(&self, name: &[String]) -> Result<()> {
-        match name.join(".") == self.path().database {
+        match name.is_empty() || name.join(".") == self.path().database {
             true => self.require_owner_of_container(""),
             false => fail(
                 SqlState::FEATURE_NOT_SUPPORTED,

@@ -4,10 +4,10 @@ use aurora_datum::{Result, SqlState};
 use aurora_engine::Subject;
 use aurora_sql_catalog::error::already_exists;
 use aurora_sql_catalog::tuning::StatisticsObject;
-use aurora_sql_catalog::{FullName, Rights, SqlTable};
+use aurora_sql_catalog::{FullName, Rights, SqlTable, generated_name};
 use aurora_sql_syntax::error::{fail, syntax_error};
-use aurora_sql_syntax::refuse;
 use aurora_sql_syntax::tables::{StatisticsAction, StatisticsStatement};
+use aurora_sql_syntax::{name_of, refuse};
 use sqlparser::ast;
 
 use super::tuning::statistics_target;
@@ -35,17 +35,33 @@ impl Ddl<'_> {
         };
         let table = self.lock_owned(&self.stored_name(table)?)?;
         let object = self.statistics_on(&table, kinds, parts)?;
-        match self.store_statistics(
-            table.name(),
-            &self.new_full_name(&statement.names[0])?,
-            object,
-        ) {
+        let name = match statement.names.first() {
+            Some(name) => self.new_full_name(name)?,
+            None => self.statistics_name(&table, parts)?,
+        };
+        match self.store_statistics(table.name(), &name, object) {
             Err(error) if statement.is_optional && error.state() == SqlState::DUPLICATE_OBJECT => {
                 self.settings.notify_skipped(error);
                 Ok(())
             }
             stored => stored,
         }
+    }
+
+    /// The name that PostgreSQL chooses, such as `orders_day_expr_stat`.
+    fn statistics_name(&self, table: &SqlTable, parts: &[ast::Expr]) -> Result<FullName> {
+        let words = Vec::from_iter(parts.iter().map(|part| match part {
+            ast::Expr::Identifier(column) => name_of(column),
+            _ => "expr".to_owned(),
+        }));
+        let (own, directory) = (FullName::of_stored(table.name()), self.directory()?);
+        let with = |suffix: &str| generated_name(&own.name, &words.join("_"), suffix);
+        let (mut name, mut number) = (with("stat"), 0);
+        while (directory.statistics_objects()).any(|other| other.name == own.sibling(&name)) {
+            number += 1;
+            name = with(&format!("stat{number}"));
+        }
+        self.new_full_name(&[own.schema, name])
     }
 
     /// An object that has no name yet.

@@ -192,6 +192,7 @@ impl Ddl<'_> {
                 tuning::STATISTICS,
                 Some(statistics_target(*target)?.to_string()),
             ),
+            ColumnTuning::Storage(given) if given == "default" => (tuning::STORAGE, None),
             ColumnTuning::Storage(given) => {
                 let choices = [
                     ("plain", "p"),

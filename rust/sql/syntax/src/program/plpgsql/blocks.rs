@@ -139,6 +139,13 @@ impl Parser<'_> {
             {
                 VariableType::Like(self.builder.reference(leading_path(name)))
             }
+            written
+                if written
+                    .windows(3)
+                    .any(|part| part[0].is("%") && (part[2].is("[") || part[2].is("array"))) =>
+            {
+                return Err(Error::unsupported("an array of %TYPE or %ROWTYPE"));
+            }
             written => VariableType::Written(self.text_of(written).to_owned()),
         })
     }

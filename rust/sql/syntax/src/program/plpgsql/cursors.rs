@@ -143,7 +143,11 @@ impl Parser<'_> {
             if !arguments.is_empty() && !self.take(",") {
                 return syntax_error(format!("not enough arguments for cursor \"{cursor}\""));
             }
-            if self.rest.get(1).is_some_and(|sign| sign.is(":=")) {
+            if self
+                .rest
+                .get(1)
+                .is_some_and(|sign| sign.is(":=") || sign.is("=>"))
+            {
                 let name = self.name()?;
                 self.skip(1);
                 match parameters

@@ -1,6 +1,6 @@
 //! `RAISE`, `ASSERT` and `GET DIAGNOSTICS`.
 
-use aurora_datum::{Field, Result};
+use aurora_datum::{Error, Field, Result};
 
 use super::Parser;
 use super::statements::Named;
@@ -127,6 +127,9 @@ impl Parser<'_> {
         while items.is_empty() || self.take(",") {
             let target = self.target()?;
             self.expect_assignment_sign()?;
+            if self.take("pg_routine_oid") {
+                return Err(Error::unsupported("the diagnostics item PG_ROUTINE_OID"));
+            }
             let found = DIAGNOSTICS.into_iter().find(|(word, _)| self.take(word));
             let (word, item) =
                 found.ok_or_else(|| self.fault("unrecognized GET DIAGNOSTICS item"))?;

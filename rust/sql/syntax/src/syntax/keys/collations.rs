@@ -1,6 +1,6 @@
 //! CREATE COLLATION.
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Error, Result, SqlState};
 use sqlparser::tokenizer::Token;
 
 use crate::error::{fail, repeated_option, syntax_error};
@@ -56,6 +56,9 @@ impl Reader<'_> {
         self.expect(&Token::LParen)?;
         loop {
             let option = self.name()?;
+            if option == "rules" {
+                return Err(Error::unsupported("a collation with RULES"));
+            }
             let Some(at) = OPTIONS.iter().position(|known| *known == option) else {
                 return syntax_error(format!("collation attribute \"{option}\" not recognized"));
             };
@@ -76,6 +79,7 @@ impl Reader<'_> {
         let is_icu = match provider.map(|name| name.to_ascii_lowercase()).as_deref() {
             None | Some("libc") => false,
             Some("icu") => true,
+            Some("builtin") => return Err(Error::unsupported("the collation provider builtin")),
             Some(other) => return invalid(format!("unrecognized collation provider: {other}")),
         };
         let is_deterministic = match deterministic

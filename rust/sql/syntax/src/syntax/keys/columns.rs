@@ -22,6 +22,7 @@ impl Reader<'_> {
             let action = TableAction::DropExpression(column, reader.take("if exists"));
             return reader.check_finished().map(|()| Some(action));
         }
+        reader.refuse(&["set expression"])?;
         let had_set = reader.take("set data");
         let mut declaration = reader
             .rest

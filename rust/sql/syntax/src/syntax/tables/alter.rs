@@ -68,10 +68,17 @@ impl Reader<'_> {
         }
         if self.take("alter constraint") {
             let name = self.identifier()?;
+            if self.take("inherit") || self.take("no inherit") {
+                return Err(Error::unsupported("ALTER CONSTRAINT ... [NO] INHERIT"));
+            }
             let timing = parse_all(self.text, self.rest.to_vec(), |parser| {
                 parser.parse_constraint_characteristics()
             })?;
-            return Ok(TableAction::AlterConstraint(name, timing));
+            match timing.as_ref().and_then(|of| of.enforced) {
+                Some(true) => return Err(Error::unsupported("ALTER CONSTRAINT ... ENFORCED")),
+                Some(false) => return Err(Error::unsupported("NOT ENFORCED")),
+                None => return Ok(TableAction::AlterConstraint(name, timing)),
+            }
         }
         if let Some(action) = self.column_action()? {
             return Ok(action);

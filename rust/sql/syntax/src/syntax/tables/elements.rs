@@ -5,9 +5,25 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::tree::Clauses;
-use crate::syntax::parse_all;
 use crate::syntax::reader::Reader;
 use crate::syntax::tokens::{begins_with, is_word, nesting};
+use crate::syntax::{parse_all, refuse};
+
+fn refuse_temporal_key(constraint: &[TokenWithSpan]) -> Result<()> {
+    let has = |words: &str| constraint.windows(2).any(|pair| begins_with(pair, words));
+    let is_period = |part: &[TokenWithSpan]| {
+        part[0].token == Token::Comma
+            && is_word(&part[1], "period")
+            && matches!(part[2].token, Token::Word(_))
+    };
+    refuse(&[
+        (has("without overlaps"), "WITHOUT OVERLAPS"),
+        (
+            has("foreign key") && constraint.windows(3).any(is_period),
+            "PERIOD in a foreign key",
+        ),
+    ])
+}
 
 impl<'a> Reader<'a> {
     /// Splits off the tokens up to the comma or the parenthesis that ends an item of a list.
@@ -45,6 +61,9 @@ impl<'a> Reader<'a> {
         rule: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
     ) -> Result<(T, Clauses)> {
         let is_constraint = self.is_at_constraint();
+        if is_constraint {
+            refuse_temporal_key(self.rest)?;
+        }
         let (mut kept, mut clauses, mut depth) = (Vec::new(), Clauses::default(), 0);
         let mut cases = 0;
         while let Some((next, rest)) = self.rest.split_first() {
@@ -107,13 +126,17 @@ impl<'a> Reader<'a> {
             // Every check is immediate.
         } else if self.take("using index tablespace") {
             self.tablespace()?;
-        } else if begins_with(self.rest, "compression")
+        } else if (begins_with(self.rest, "storage") || begins_with(self.rest, "compression"))
+            && !is_constraint
             && before.len() > 1
             && before[before.len() - 1].token != Token::Period
             && !has(&["constraint", "references", "default", "collate"])
         {
-            self.take("compression");
-            clauses.compression = Some(self.name()?);
+            let clause = match self.expect_any(&["storage", "compression"])? {
+                "storage" => &mut clauses.storage,
+                _ => &mut clauses.compression,
+            };
+            *clause = Some(self.name()?);
         } else {
             return Ok(false);
         }

@@ -7,7 +7,11 @@ use crate::error::{fail, syntax_error};
 use crate::syntax::object_tree::{ObjectKind, Path};
 use crate::syntax::reader::Reader;
 
-const VACUUM_OPTIONS: &str = "full freeze verbose analyze analyse disable_page_skipping skip_locked index_cleanup process_toast truncate parallel";
+const VACUUM_OPTIONS: &str = "full freeze verbose analyze analyse disable_page_skipping skip_locked index_cleanup process_toast truncate parallel \
+    process_main buffer_usage_limit skip_database_stats only_database_stats";
+/// The options of VACUUM that ONLY_DATABASE_STATS excludes.
+const TABLE_OPTIONS: &str =
+    "full freeze analyze analyse disable_page_skipping skip_locked skip_database_stats";
 
 #[derive(Debug)]
 pub struct Maintenance {
@@ -19,32 +23,63 @@ pub struct Maintenance {
 
 #[derive(Debug)]
 pub enum MaintenanceWork {
-    /// VACUUM or ANALYZE of tables, each with a list of columns. Without any, it is about all of the database.
+    /// VACUUM or ANALYZE of tables. Without any, it is about all of the database.
     Tables {
-        tables: Vec<(Path, Vec<String>)>,
+        tables: Vec<MaintainedTable>,
         analyzes: bool,
         vacuums: bool,
+        /// The value of BUFFER_USAGE_LIMIT.
+        buffer_limit: Option<String>,
     },
-    /// The flag is CONCURRENTLY.
+    /// The flag is CONCURRENTLY. The name of the database may be empty.
     Reindex(ObjectKind, Path, bool),
-    /// It names the database.
+    /// It may name the database.
     ReindexSystem(Path),
     /// The table, and the index if one is named.
     Cluster(Option<(Path, Option<String>)>),
     Checkpoint,
 }
 
+#[derive(Debug)]
+pub struct MaintainedTable {
+    pub name: Path,
+    /// Whether its partitions are left out.
+    pub is_only: bool,
+    pub columns: Vec<String>,
+}
+
+#[derive(Default)]
+struct Options {
+    /// Those that are switched on.
+    on: Vec<&'static str>,
+    buffer_limit: Option<String>,
+}
+
+impl Options {
+    fn has_any(&self, names: &str) -> bool {
+        names.split(' ').any(|name| self.on.contains(&name))
+    }
+}
+
+fn conflicting<T>(message: &str) -> Result<T> {
+    fail(SqlState::FEATURE_NOT_SUPPORTED, message)
+}
+
 impl Reader<'_> {
     /// Returns `None` for any other kind of statement.
     pub(in crate::syntax) fn maintenance(&mut self) -> Result<Option<Maintenance>> {
         let (tag, (runs_alone, work)) = if self.take("vacuum") {
-            let options =
-                self.maintenance_options(VACUUM_OPTIONS, "full freeze verbose analyze analyse")?;
-            let analyzes = options.contains(&"analyze") || options.contains(&"analyse");
-            ("VACUUM", (true, self.maintained_tables(analyzes, true)?))
+            ("VACUUM", (true, self.vacuum()?))
         } else if self.take("analyze") || self.take("analyse") {
-            self.maintenance_options("verbose skip_locked", "verbose")?;
-            ("ANALYZE", (false, self.maintained_tables(true, false)?))
+            let options =
+                self.maintenance_options("verbose skip_locked buffer_usage_limit", "verbose")?;
+            let work = MaintenanceWork::Tables {
+                tables: self.maintained_tables(true)?,
+                analyzes: true,
+                vacuums: false,
+                buffer_limit: options.buffer_limit,
+            };
+            ("ANALYZE", (false, work))
         } else if self.take("reindex") {
             ("REINDEX", self.reindex()?)
         } else if self.take("cluster") {
@@ -65,19 +100,14 @@ impl Reader<'_> {
         }))
     }
 
-    /// The options that are switched on: any of `listed` in parentheses, or else those of `bare` in their order.
-    fn maintenance_options(
-        &mut self,
-        listed: &'static str,
-        bare: &'static str,
-    ) -> Result<Vec<&'static str>> {
+    /// Reads any of `listed` in parentheses, or else those of `bare` in their order.
+    fn maintenance_options(&mut self, listed: &'static str, bare: &'static str) -> Result<Options> {
+        let mut options = Options::default();
         if !self.is_at_paren() {
-            return Ok(bare
-                .split_whitespace()
-                .filter(|word| self.take(word))
-                .collect());
+            (options.on).extend(bare.split_whitespace().filter(|word| self.take(word)));
+            return Ok(options);
         }
-        let options = self.bracketed(|list| {
+        self.bracketed(|list| {
             let mut item = list.list_item()?;
             let name = item.name()?;
             let Some(option) = listed.split(' ').find(|known| *known == name) else {
@@ -86,6 +116,10 @@ impl Reader<'_> {
             let is_on = match option {
                 "tablespace" => item.tablespace().map(|()| true)?,
                 "parallel" => item.integer()? > 0,
+                "buffer_usage_limit" => {
+                    options.buffer_limit = Some(item.value()?);
+                    true
+                }
                 _ if item.rest.is_empty() => true,
                 _ => match item.value()?.to_ascii_lowercase().as_str() {
                     "true" | "on" | "1" | "auto" => true,
@@ -95,32 +129,69 @@ impl Reader<'_> {
                     }
                 },
             };
-            item.check_finished().map(|()| is_on.then_some(option))
+            options.on.extend(is_on.then_some(option));
+            item.check_finished()
         })?;
-        Ok(options.into_iter().flatten().collect())
+        Ok(options)
     }
 
-    fn maintained_tables(&mut self, analyzes: bool, vacuums: bool) -> Result<MaintenanceWork> {
-        let mut tables = Vec::new();
-        while !self.rest.is_empty() && (tables.is_empty() || self.take_token(&Token::Comma)) {
-            let name = self.path()?;
-            let columns = self
-                .is_at_paren()
-                .then(|| self.bracketed(Self::identifier))
-                .transpose()?;
-            if columns.is_some() && !analyzes {
-                return fail(
-                    SqlState::FEATURE_NOT_SUPPORTED,
-                    "ANALYZE option must be specified when a column list is provided",
-                );
-            }
-            tables.push((name, columns.unwrap_or_default()));
+    fn vacuum(&mut self) -> Result<MaintenanceWork> {
+        let options =
+            self.maintenance_options(VACUUM_OPTIONS, "full freeze verbose analyze analyse")?;
+        let analyzes = options.has_any("analyze analyse");
+        let tables = self.maintained_tables(analyzes)?;
+        let vacuums = !options.has_any("only_database_stats");
+        if options.buffer_limit.is_some() && options.has_any("full") && !analyzes {
+            return conflicting("BUFFER_USAGE_LIMIT cannot be specified for VACUUM FULL");
+        } else if !vacuums && !tables.is_empty() {
+            return conflicting("ONLY_DATABASE_STATS cannot be specified with a list of tables");
+        } else if !vacuums && options.has_any(TABLE_OPTIONS) {
+            return conflicting(
+                "ONLY_DATABASE_STATS cannot be specified with other VACUUM options",
+            );
         }
         Ok(MaintenanceWork::Tables {
             tables,
             analyzes,
             vacuums,
+            buffer_limit: options.buffer_limit,
         })
+    }
+
+    fn maintained_tables(&mut self, analyzes: bool) -> Result<Vec<MaintainedTable>> {
+        let mut tables = Vec::new();
+        while !self.rest.is_empty() && (tables.is_empty() || self.take_token(&Token::Comma)) {
+            let is_only = self.take("only");
+            let is_bracketed = is_only && self.take_token(&Token::LParen);
+            let name = self.path()?;
+            if is_bracketed {
+                self.expect(&Token::RParen)?;
+            } else if !is_only {
+                self.take_token(&Token::Mul);
+            }
+            let columns = self
+                .is_at_paren()
+                .then(|| self.bracketed(Self::identifier))
+                .transpose()?;
+            if columns.is_some() && !analyzes {
+                return conflicting(
+                    "ANALYZE option must be specified when a column list is provided",
+                );
+            }
+            tables.push(MaintainedTable {
+                name,
+                is_only,
+                columns: columns.unwrap_or_default(),
+            });
+        }
+        Ok(tables)
+    }
+
+    fn optional_path(&mut self) -> Result<Path> {
+        match self.rest {
+            [] => Ok(Path::new()),
+            _ => self.path(),
+        }
     }
 
     /// Also returns whether the statement runs alone.
@@ -134,16 +205,20 @@ impl Reader<'_> {
             ("database", Database),
         ];
         if self.take("system") {
-            if self.take("concurrently") || options.contains(&"concurrently") {
+            if self.take("concurrently") || options.has_any("concurrently") {
                 return Err(aurora_datum::Error::unsupported(
                     "REINDEX SYSTEM CONCURRENTLY",
                 ));
             }
-            return Ok((true, MaintenanceWork::ReindexSystem(self.path()?)));
+            return Ok((true, MaintenanceWork::ReindexSystem(self.optional_path()?)));
         }
         let kind = self.expect_choice(kinds)?;
-        let is_concurrent = self.take("concurrently") || options.contains(&"concurrently");
-        let work = MaintenanceWork::Reindex(kind, self.path()?, is_concurrent);
+        let is_concurrent = self.take("concurrently") || options.has_any("concurrently");
+        let name = match kind {
+            Database => self.optional_path()?,
+            _ => self.path()?,
+        };
+        let work = MaintenanceWork::Reindex(kind, name, is_concurrent);
         Ok((is_concurrent || matches!(kind, Schema | Database), work))
     }
 

@@ -18,7 +18,7 @@ use aurora_datum::Result;
 use sqlparser::tokenizer::TokenWithSpan;
 
 pub use create::parse_element;
-pub use maintenance::{Maintenance, MaintenanceWork};
+pub use maintenance::{MaintainedTable, Maintenance, MaintenanceWork};
 pub use partitions::{PartitionBound, PartitionKey, RangeLimit, Strategy};
 pub use policies::{PolicyAction, PolicyClauses, PolicyStatement};
 pub use statistics::{StatisticsAction, StatisticsStatement};

@@ -8,12 +8,12 @@ use crate::syntax::object_tree::Path;
 use crate::syntax::parse_all;
 use crate::syntax::reader::Reader;
 use crate::syntax::roles::RoleName;
-use crate::syntax::tokens::is_word;
+use crate::syntax::tokens::{begins_with, is_word};
 
 #[derive(Debug)]
 pub struct StatisticsStatement {
     pub tag: &'static str,
-    /// Only DROP has several.
+    /// Only DROP has several, and only CREATE may have none.
     pub names: Vec<Path>,
     /// IF EXISTS or IF NOT EXISTS.
     pub is_optional: bool,
@@ -46,7 +46,9 @@ impl Reader<'_> {
         } else {
             "if exists"
         });
-        let mut names = vec![self.path()?];
+        let is_unnamed =
+            tag == tags[0] && !is_optional && (self.is_at_paren() || begins_with(self.rest, "on"));
+        let mut names = Vec::from_iter((!is_unnamed).then(|| self.path()).transpose()?);
         let action = if tag == tags[0] {
             self.statistics_definition()?
         } else if tag == tags[2] {
@@ -63,7 +65,7 @@ impl Reader<'_> {
             StatisticsAction::SetOwner(self.role_name()?)
         } else {
             self.expect_word("set statistics")?;
-            StatisticsAction::SetTarget(self.integer()?)
+            StatisticsAction::SetTarget(self.statistics_target()?)
         };
         self.check_finished()?;
         Ok(Some(StatisticsStatement {

@@ -81,6 +81,7 @@ pub struct Clauses {
     pub delete_sets: Vec<String>,
     /// Those of a key's index.
     pub parameters: StorageParameters,
+    pub storage: Option<String>,
     pub compression: Option<String>,
 }
 

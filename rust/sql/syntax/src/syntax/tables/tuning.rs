@@ -56,7 +56,8 @@ impl Reader<'_> {
         let tuning = if self.take("set tablespace") {
             self.tablespace().map(|()| Some(Tuning::Unchanged))?
         } else if self.take("set access method") {
-            self.table_method().map(|()| Some(Tuning::Unchanged))?
+            self.read_unless("default", Self::table_method)?;
+            Some(Tuning::Unchanged)
         } else if let Some(tuning) = self.take_choice(row_security) {
             Some(tuning)
         } else if self.take("set without oids") {
@@ -97,11 +98,16 @@ impl Reader<'_> {
         Ok(Tuning::ReplicaIdentity(letter, index))
     }
 
+    /// Reads the value of SET STATISTICS. -1 stands for the default.
+    pub(super) fn statistics_target(&mut self) -> Result<i64> {
+        Ok(self.read_unless("default", Self::integer)?.unwrap_or(-1))
+    }
+
     fn column_tuning(&mut self) -> Result<Option<ColumnTuning>> {
         Ok(if self.take("set statistics") {
-            Some(ColumnTuning::Statistics(self.integer()?))
+            Some(ColumnTuning::Statistics(self.statistics_target()?))
         } else if self.take("set storage") {
-            Some(ColumnTuning::Storage(self.identifier()?))
+            Some(ColumnTuning::Storage(self.name()?))
         } else if self.take("set compression") {
             Some(ColumnTuning::Compression(self.name()?))
         } else {
