@@ -40,6 +40,13 @@ def test_only_the_right_password_logs_in(guarded, sslmode):
             guarded.connect(user=user, password="of admin", sslmode=sslmode)
 
 
+def test_system_user_tells_who_has_proved_a_password(guarded, connection):
+    with guarded.connect(password="of admin") as proved:
+        proved.execute("set session authorization ann")
+        assert proved.execute("select system_user").fetchone() == ("scram-sha-256:admin",)
+    assert connection.execute("select system_user").fetchone() == (None,)
+
+
 def test_tls_is_verified_and_bound_to_the_login(guarded, tls):
     options = {"sslmode": "verify-full", "sslrootcert": tls["tls_cert"], "channel_binding": "require"}
     with guarded.connect(password="of admin", **options) as connection:

@@ -45,6 +45,9 @@ REFUSED = [
     "SELECT pg_switch_wal()",
     "SELECT * FROM pg_ls_waldir()",
     "SELECT xpath('/a', '<a/>')",
+    "SELECT interval 'infinity'",
+    "SELECT pg_input_is_valid('-infinity', 'interval')",
+    "SELECT icu_unicode_version()",
 ]
 
 

@@ -195,6 +195,12 @@ impl Error {
         self.0.state
     }
 
+    /// Whether it says that a text is no value of its type, or that data does not fit an operation. A timeout or a lack
+    /// of memory is no such fault.
+    pub fn is_of_input(&self) -> bool {
+        self.state().0.starts_with("22") || self.state() == SqlState::SYNTAX_ERROR
+    }
+
     /// Sets the position in the statement, unless the error already has one.
     #[must_use]
     pub fn at(mut self, position: Option<usize>) -> Error {

@@ -85,6 +85,7 @@ mod types;
 mod value;
 
 pub use builtins::hashes::partition_hash;
+pub use builtins::json_search::{JsonMode, JsonOutcome};
 pub use builtins::mysql::{mysql_function, mysql_functions};
 pub use builtins::user_types::TypeArgument;
 pub use builtins::{built_in_functions, overloads};
@@ -98,6 +99,7 @@ pub use identifier::{NAME_BYTES_MAX, quoted, truncated};
 pub use implied::{Implied, ROWS_PER_BLOCK, key_limit, row_id};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
 pub use json::subtype::JsonSubtype;
+pub use jsonpath::dependence::Dependence;
 pub use numeric::Numeric;
 pub use pattern::ASCII_PATTERN;
 pub use resolve::{

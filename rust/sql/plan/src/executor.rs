@@ -66,10 +66,15 @@ pub fn session_functions() -> impl Iterator<Item = &'static Function> {
     all.iter().filter(|of| NAMES.contains(&of.name))
 }
 
-/// Resolves a call, if one of the executor's functions has its name.
-pub fn resolve_external(name: &str, arguments: &[Type]) -> Option<Result<Resolved>> {
+/// The executor's functions with this name.
+pub fn external_overloads(name: &str) -> &'static [Function] {
     let all = executor().functions();
     let rest = &all[all.partition_point(|function| function.name < name)..];
-    let overloads = &rest[..rest.partition_point(|function| function.name == name)];
+    &rest[..rest.partition_point(|function| function.name == name)]
+}
+
+/// Resolves a call, if one of the executor's functions has its name.
+pub fn resolve_external(name: &str, arguments: &[Type]) -> Option<Result<Resolved>> {
+    let overloads = external_overloads(name);
     (!overloads.is_empty()).then(|| resolve_among(overloads, name, arguments))
 }

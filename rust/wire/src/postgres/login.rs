@@ -71,7 +71,8 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
         .remove("database")
         .filter(|name| !name.is_empty())
         .unwrap_or_else(|| user.clone());
-    if !(is_local && server.config.trust) {
+    let needs_password = !(is_local && server.config.trust);
+    if needs_password {
         check_password(place, peer, &user)?;
     }
     if !aurora_sql::AccountName::of_role(&user).admits(peer.activity.peer.ip()) {
@@ -87,6 +88,9 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
             }
             _ => error,
         })?;
+    if needs_password {
+        session.note_authentication("scram-sha-256");
+    }
     peer.socket.borrow().publish_transport();
     session.show_as(
         "max_connections",

@@ -3,8 +3,6 @@ SELECT '\132'::"char" AS a, '\200'::"char"::text AS b, '\000'::"char" AS c, '\13
 | Z | \200 | "" | \ | -61 | r
 SELECT 200::"char";
 ! 22003
-SELECT 0x1f;
-! 42601
 SELECT x'1f'::int, x''::text AS empty;
 : int4 integer | empty text
 | 31 | ""

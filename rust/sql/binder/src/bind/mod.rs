@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `expr` | operators, literals, casts, collations and subqueries |
 //! | `function` | calls of scalar, aggregate and window functions |
+//! | `json` | the functions of SQL/JSON |
 //! | `routine` | calls of the functions that users define |
 //! | `from` | the tables, functions and joins of FROM |
 //! | `query` | SELECT, its other clauses, and set operations |
@@ -23,6 +24,7 @@ mod flat;
 mod from;
 mod function;
 mod hints;
+mod json;
 mod mysql;
 mod names;
 mod needs;

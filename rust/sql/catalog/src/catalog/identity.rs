@@ -18,6 +18,8 @@ pub struct Identity {
     /// The owner of the SECURITY DEFINER routine that is running.
     pub definer: Option<User>,
     pub is_remote: bool,
+    /// How the role that has logged in has proved who it is, unless it was trusted.
+    pub authentication: Option<&'static str>,
     /// The OID of the database that it was allowed to connect to. Another may get that name.
     pub database: Option<u32>,
     /// Whether it has MySQL's `USE`, and so is tied to no database.

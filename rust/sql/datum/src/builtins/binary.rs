@@ -69,6 +69,17 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         concat(&[&bytes[..at], &[byte], &bytes[at + 1..]])
     }),
     scalar("bit_count(bytea) int8", |_, a| bit_count(a[0].bytes())),
+    scalar("reverse(bytea) bytea", |_, a| {
+        let mut out = Vec::with_capacity(a[0].bytes().len());
+        for chunk in chunked::chunks(a[0].bytes()).rev() {
+            out.extend(chunk?.iter().rev().copied());
+        }
+        Datum::long_bytes(out)
+    }),
+    scalar("crc32(bytea) int8", crc32),
+    scalar("crc32c(bytea) int8", |_, a| {
+        checksum(a[0].bytes(), 0x82f6_3b78)
+    }),
     scalar("md5(T) text for text bytea", |_, a| md5(a[0].bytes())),
     scalar("sha224(bytea) bytea", |_, a| {
         concat(&[&hashed::<sha2::Sha224>(&[a[0].bytes()])?])
@@ -151,6 +162,21 @@ pub(crate) fn bit_count(bytes: &[u8]) -> Result<Datum> {
         count += i64::from(chunk?.iter().map(|byte| byte.count_ones()).sum::<u32>());
     }
     Ok(Datum::Int(count))
+}
+
+pub(super) fn crc32(_: &Context, a: &[Datum]) -> Result<Datum> {
+    checksum(a[0].bytes(), 0xedb8_8320)
+}
+
+/// The CRC with this polynomial, whose bits are reversed.
+fn checksum(bytes: &[u8], polynomial: u32) -> Result<Datum> {
+    let shift = |sum: u32, _| (sum >> 1) ^ ((sum & 1) * polynomial);
+    let add = |sum: u32, byte: &u8| (0..8).fold(sum ^ u32::from(*byte), shift);
+    let mut sum = u32::MAX;
+    for piece in byte_pieces(bytes) {
+        sum = piece?.iter().fold(sum, add);
+    }
+    Ok(Datum::Int((!sum).into()))
 }
 
 /// Each byte as the character with its number, so that a function on characters works on bytes.

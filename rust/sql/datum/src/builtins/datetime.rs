@@ -160,6 +160,28 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
                 .map(TimestampTz)
         },
     ),
+    scalar("timezone(timestamptz) timestamp stable", |c, a| {
+        UTC.same_clock(&c.zone, a[0].micros()).map(Timestamp)
+    }),
+    scalar("timezone(timestamp) timestamptz stable", |c, a| {
+        c.zone.same_clock(&UTC, a[0].micros()).map(TimestampTz)
+    }),
+    scalar(
+        "date_add(timestamptz, interval) timestamptz stable",
+        plus_interval,
+    ),
+    scalar(
+        "date_add(timestamptz, interval, text) timestamptz",
+        |_, a| plus_interval(&in_zone(&a[2])?, a),
+    ),
+    scalar(
+        "date_subtract(timestamptz, interval) timestamptz stable",
+        subtract,
+    ),
+    scalar(
+        "date_subtract(timestamptz, interval, text) timestamptz",
+        |_, a| subtract(&in_zone(&a[2])?, a),
+    ),
     scalar("isfinite(date) bool", |_, a| {
         Ok(Datum::Bool(is_finite_date(a[0].date())))
     }),
@@ -261,6 +283,14 @@ pub(crate) fn zone(value: &Datum) -> Result<Zone> {
         Error::invalid_parameter(format!(
             "interval time zone \"{offset}\" must not include months or days"
         ))
+    })
+}
+
+/// A context for arithmetic in the zone with this name.
+pub(super) fn in_zone(name: &Datum) -> Result<Context> {
+    Ok(Context {
+        zone: zone(name)?,
+        ..Context::default()
     })
 }
 

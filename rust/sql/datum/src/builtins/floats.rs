@@ -88,6 +88,21 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("asinh(float8) float8", |_, a| total(a, libm::asinh)),
     scalar("acosh(float8) float8", |_, a| partial(a, libm::acosh)),
     scalar("atanh(float8) float8", |_, a| partial(a, libm::atanh)),
+    scalar("erf(float8) float8", |_, a| total(a, libm::erf)),
+    scalar("erfc(float8) float8", |_, a| total(a, libm::erfc)),
+    scalar("gamma(float8) float8", |_, a| {
+        let (x, result) = (a[0].float(), libm::tgamma(a[0].float()));
+        // It has a pole at each negative integer.
+        let result = if result.is_nan() && !x.is_nan() {
+            f64::INFINITY
+        } else {
+            result
+        };
+        checked(result, x == f64::INFINITY, false).map(Float8)
+    }),
+    scalar("lgamma(float8) float8", |_, a| {
+        checked(libm::lgamma(a[0].float()), a[0].float().is_infinite(), true).map(Float8)
+    }),
     scalar("width_bucket(float8, float8, float8, int4) int4", |_, a| {
         let [x, low, high] = [0, 1, 2].map(|at| a[at].float());
         let is_valid = !x.is_nan() && low.is_finite() && high.is_finite();

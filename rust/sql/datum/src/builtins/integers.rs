@@ -120,6 +120,18 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("to_hex(int8) text", |_, a| {
         Ok(Datum::text(format!("{:x}", a[0].int())))
     }),
+    scalar("to_oct(int4) text", |_, a| {
+        Ok(Datum::text(format!("{:o}", a[0].int() as i32)))
+    }),
+    scalar("to_oct(int8) text", |_, a| {
+        Ok(Datum::text(format!("{:o}", a[0].int())))
+    }),
+    scalar("to_bin(int4) text", |_, a| {
+        Ok(Datum::text(format!("{:b}", a[0].int() as i32)))
+    }),
+    scalar("to_bin(int8) text", |_, a| {
+        Ok(Datum::text(format!("{:b}", a[0].int())))
+    }),
     scalar("num_nulls(any...) int4 nulls", |_, a| {
         Ok(Datum::count(
             a.iter().filter(|value| value.is_null()).count(),

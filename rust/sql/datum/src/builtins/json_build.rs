@@ -19,14 +19,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("to_jsonb(anyelement) jsonb stable", |c, a| {
         to_jsonb(c, &a[0]).map(Datum::Jsonb)
     }),
-    scalar("json_build_array(any...?) json stable nulls", |c, a| {
-        let mut out = String::from("[");
-        for (index, value) in a.iter().enumerate() {
-            out.push_str(if index > 0 { ", " } else { "" });
-            to_json::write(&mut out, c, value, ",")?;
-        }
-        json(out + "]")
-    }),
+    scalar("json_build_array(any...?) json stable nulls", json_array),
     scalar("jsonb_build_array(any...?) jsonb stable nulls", jsonb_array),
     scalar("json_build_object(any...?) json stable nulls", json_object),
     scalar(
@@ -39,12 +32,25 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("jsonb_object(text[], text[]?) jsonb", |c, a| {
         jsonb_object(c, &alternating(a)?)
     }),
-    scalar("json_strip_nulls(json) json", |_, a| {
-        json(reader::strip_nulls(a[0].str())?)
-    }),
-    scalar("jsonb_strip_nulls(jsonb) jsonb", |_, a| {
-        reader::parse(&reader::strip_nulls(&a[0].jsonb().text()?)?).map(Datum::Jsonb)
-    }),
+    scalar(
+        "json_strip_nulls(target:json, strip_in_arrays:bool=false) json",
+        |_, a| {
+            json(reader::strip_nulls(
+                a[0].str(),
+                a.get(1).is_some_and(Datum::bool),
+            )?)
+        },
+    ),
+    scalar(
+        "jsonb_strip_nulls(target:jsonb, strip_in_arrays:bool=false) jsonb",
+        |_, a| {
+            reader::parse(&reader::strip_nulls(
+                &a[0].jsonb().text()?,
+                a.get(1).is_some_and(Datum::bool),
+            )?)
+            .map(Datum::Jsonb)
+        },
+    ),
     scalar("jsonb_pretty(jsonb) text", |_, a| {
         a[0].jsonb().pretty().map(Datum::text)
     }),
@@ -113,7 +119,28 @@ fn to_json(context: &Context, a: &[Datum]) -> Result<Datum> {
     json(out)
 }
 
-fn pairs(a: &[Datum]) -> Result<std::slice::Chunks<'_, Datum>> {
+pub(super) fn json_array(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let mut out = String::from("[");
+    for (index, value) in a.iter().enumerate() {
+        out.push_str(if index > 0 { ", " } else { "" });
+        to_json::write(&mut out, context, value, ",")?;
+    }
+    json(out + "]")
+}
+
+/// The key of a `json` object. For null, `jsonb` has another error.
+pub(super) fn json_key(context: &Context, value: &Datum) -> Result<String> {
+    match value {
+        Datum::Null => Err(null_key()),
+        _ => to_json::key(context, value),
+    }
+}
+
+fn null_key() -> Error {
+    SqlState::NULL_VALUE_NOT_ALLOWED.error("null value not allowed for object key")
+}
+
+pub(super) fn pairs(a: &[Datum]) -> Result<std::slice::Chunks<'_, Datum>> {
     if a.len() % 2 == 1 {
         return Err(
             Error::invalid_parameter("argument list must have even number of elements").with(
@@ -141,7 +168,7 @@ pub(super) fn json_members(c: &Context, a: &[Datum], open: &str, close: &str) ->
     let mut out = String::from(open);
     for (index, pair) in pairs(a)?.enumerate() {
         out.push_str(if index > 0 { ", " } else { "" });
-        write_string(&mut out, &to_json::key(c, &pair[0])?)?;
+        write_string(&mut out, &json_key(c, &pair[0])?)?;
         out.push_str(" : ");
         to_json::write(&mut out, c, &pair[1], ",")?;
     }
@@ -178,7 +205,7 @@ pub(crate) fn alternating(a: &[Datum]) -> Result<Vec<Datum>> {
         }
     };
     if items.iter().step_by(2).any(Datum::is_null) {
-        return Err(SqlState::NULL_VALUE_NOT_ALLOWED.error("null value not allowed for object key"));
+        return Err(null_key());
     }
     Ok(items)
 }

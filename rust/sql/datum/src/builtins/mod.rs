@@ -3,6 +3,7 @@
 //! In the bodies, `c` is the context and `a` holds the arguments.
 
 pub(crate) mod aggregate;
+mod array_order;
 mod arrays;
 pub(crate) mod binary;
 pub(crate) mod datetime;
@@ -14,7 +15,9 @@ pub(crate) mod hashes;
 mod integers;
 pub(crate) mod json_access;
 pub(crate) mod json_build;
+mod json_constructors;
 mod json_records;
+pub(crate) mod json_search;
 pub(crate) mod mysql;
 mod numerics;
 mod patterns;
@@ -26,6 +29,7 @@ pub(crate) mod strings;
 mod tests;
 mod unicode;
 pub(crate) mod user_types;
+mod uuids;
 mod variadic;
 
 use std::sync::LazyLock;
@@ -42,6 +46,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         aggregate::collect::FUNCTIONS,
         aggregate::ordered::FUNCTIONS,
         aggregate::statistics::FUNCTIONS,
+        array_order::FUNCTIONS,
         arrays::FUNCTIONS,
         binary::FUNCTIONS,
         datetime::OPERATORS,
@@ -58,7 +63,9 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         integers::FUNCTIONS,
         json_access::FUNCTIONS,
         json_build::FUNCTIONS,
+        json_constructors::FUNCTIONS,
         json_records::FUNCTIONS,
+        json_search::FUNCTIONS,
         numerics::FUNCTIONS,
         patterns::FUNCTIONS,
         random::FUNCTIONS,
@@ -67,6 +74,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         strings::FUNCTIONS,
         user_types::FUNCTIONS,
         unicode::FUNCTIONS,
+        uuids::FUNCTIONS,
         variadic::FUNCTIONS,
     ];
     let mut functions = Vec::new();

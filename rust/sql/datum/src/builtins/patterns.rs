@@ -62,16 +62,24 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("substring(text, text, text) text", |_, a| {
         substring(a[0].str(), &like::similar_to_regex(a[1].str(), a[2].str())?)
     }),
-    scalar("regexp_like(text, text, text?) bool", |_, a| {
-        is_match(a, flags(a, 2)).map(Bool)
-    }),
-    scalar("regexp_match(text, text, text?) text[]", first_match),
-    set("regexp_matches(text, text, text?) text[]", all_matches),
-    scalar("regexp_replace(text, text, text, text?) text", |_, a| {
-        replace(a, flags(a, 3), 0, None)
-    }),
     scalar(
-        "regexp_replace(text, text, text, int4, int4?, text?) text",
+        "regexp_like(string:text, pattern:text, flags:text?) bool",
+        |_, a| is_match(a, flags(a, 2)).map(Bool),
+    ),
+    scalar(
+        "regexp_match(string:text, pattern:text, flags:text?) text[]",
+        first_match,
+    ),
+    set(
+        "regexp_matches(string:text, pattern:text, flags:text?) text[]",
+        all_matches,
+    ),
+    scalar(
+        "regexp_replace(string:text, pattern:text, replacement:text, flags:text?) text",
+        |_, a| replace(a, flags(a, 3), 0, None),
+    ),
+    scalar(
+        "regexp_replace(string:text, pattern:text, replacement:text, start:int4, N:int4?, flags:text?) text",
         |_, a| {
             let occurrence = a.get(4).map(|_| parameter(a, 4, "n", 0)).transpose()?;
             replace(
@@ -82,21 +90,24 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             )
         },
     ),
-    scalar("regexp_count(text, text, int4?, text?) int4", |_, a| {
-        let (start, regex) = (start(a, 2)?, compile(a[1].str(), flags(a, 3))?);
-        let mut matches = start
-            .into_iter()
-            .flat_map(|start| regex.matches(a[0].str(), start, false));
-        matches
-            .try_fold(0, |count, found| found.map(|_| count + 1))
-            .map(Datum::Int)
-    }),
     scalar(
-        "regexp_substr(text, text, int4?, int4?, text?, int4?) text",
+        "regexp_count(string:text, pattern:text, start:int4?, flags:text?) int4",
+        |_, a| {
+            let (start, regex) = (start(a, 2)?, compile(a[1].str(), flags(a, 3))?);
+            let mut matches = start
+                .into_iter()
+                .flat_map(|start| regex.matches(a[0].str(), start, false));
+            matches
+                .try_fold(0, |count, found| found.map(|_| count + 1))
+                .map(Datum::Int)
+        },
+    ),
+    scalar(
+        "regexp_substr(string:text, pattern:text, start:int4?, N:int4?, flags:text?, subexpr:int4?) text",
         |_, a| Ok(part(a[0].str(), occurrence(a, 4)?)),
     ),
     scalar(
-        "regexp_instr(text, text, int4?, int4?, int4?, text?, int4?) int4",
+        "regexp_instr(string:text, pattern:text, start:int4?, N:int4?, endoption:int4?, flags:text?, subexpr:int4?) int4",
         |_, a| {
             let side @ 0..=1 = parameter(a, 4, "endoption", 0)? else {
                 return Err(Error::invalid_parameter(
@@ -109,12 +120,14 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             Ok(Datum::count(occurrence(a, 5)?.map_or(0, position)))
         },
     ),
-    scalar("regexp_split_to_array(text, text, text?) text[]", |_, a| {
-        split(a).map(Datum::list)
-    }),
-    set("regexp_split_to_table(text, text, text?) text", |_, a| {
-        rows(split(a)?)
-    }),
+    scalar(
+        "regexp_split_to_array(string:text, pattern:text, flags:text?) text[]",
+        |_, a| split(a).map(Datum::list),
+    ),
+    set(
+        "regexp_split_to_table(string:text, pattern:text, flags:text?) text",
+        |_, a| rows(split(a)?),
+    ),
 ];
 
 fn is_like(a: &[Datum], is_utf8: bool) -> Result<bool> {

@@ -43,6 +43,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         "generate_series(timestamptz, timestamptz, interval) timestamptz stable",
         timestamps,
     ),
+    set(
+        "generate_series(timestamptz, timestamptz, interval, text) timestamptz",
+        |_, a| timestamps(&datetime::in_zone(&a[3])?, a),
+    ),
 ];
 
 /// Gives the value after one, unless the type has none.

@@ -44,7 +44,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("bit_length(T) int4 for text bytea", |_, a| {
         Ok(Datum::count(a[0].bytes().len() * 8))
     }),
-    scalar("lower(text) text", |_, a| {
+    scalar("lower casefold(text) text", |_, a| {
         lower(a[0].str()).and_then(Datum::long_text)
     }),
     scalar("upper(text) text", |_, a| {

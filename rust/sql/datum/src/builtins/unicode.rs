@@ -1,5 +1,8 @@
 //! Unicode's normal forms, and the functions that read escapes and identifiers.
 
+use std::sync::LazyLock;
+
+use regex_automata::meta::Regex;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::{canonical_combining_class, decompose_compatible};
 
@@ -7,7 +10,7 @@ use super::strings::{ascii_mapped, push_bounded, replaced};
 use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
-use crate::interrupt::{paced, spend};
+use crate::interrupt::{Pieces, paced, spend, try_all};
 use crate::scanner::{Scanner, is_space, surrogate_pair};
 use crate::time::Context;
 use crate::value::Datum;
@@ -19,6 +22,13 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("is_normalized(text, text?) bool", |_, a| {
         Ok(Datum::Bool(normalized(a)? == a[0].str()))
     }),
+    scalar("unicode_assigned(text) bool", |_, a| {
+        static UNASSIGNED: LazyLock<Regex> =
+            LazyLock::new(|| Regex::new(r"\p{Cn}").expect("the class exists"));
+        try_all(Pieces(a[0].str()), |piece| Ok(!UNASSIGNED.is_match(piece?))).map(Datum::Bool)
+    }),
+    // That of the classes of regular expressions, on which `unicode_assigned` relies.
+    scalar("unicode_version() text", |_, _| Ok(Datum::text("16.0"))),
     scalar("unistr(text) text", |_, a| {
         unescaped(a[0].str()).and_then(Datum::long_text)
     }),

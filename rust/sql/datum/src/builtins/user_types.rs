@@ -45,7 +45,7 @@ fn violation(domain: &str, check: Option<&str>) -> Error {
 }
 
 /// JSON as a value of a type. `base` gives the fields for which an object has no key.
-fn populate(context: &Context, json: Datum, base: &Datum, ty: Type) -> Result<Datum> {
+pub(super) fn populate(context: &Context, json: Datum, base: &Datum, ty: Type) -> Result<Datum> {
     match (json.non_null().map(kind), ty) {
         (None, _) => Ok(base.clone()),
         _ if ty.is_user_range() => from_text(context, json, ty),

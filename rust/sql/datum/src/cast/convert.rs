@@ -80,6 +80,10 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
         (Datum::Int(value), Type::Int4) if from == Type::Oid => {
             Some(Datum::Int((*value as i32).into()))
         }
+        (Datum::Int(value), Type::Bytea) if from.is_integer() => Some(Datum::Bytes(
+            value.to_be_bytes()[8 - from.length() as usize..].into(),
+        )),
+        (Datum::Bytes(bytes), _) if to.is_integer() => Some(from_bytes(bytes, to)?),
         (Datum::Int(value), _) => from_integer(*value, to)?,
         // Another version of the same enum, in which a label has a new text.
         (Datum::Label(label), Type::Enum(of)) => of
@@ -156,6 +160,21 @@ fn from_integer(value: i64, to: Type) -> Result<Option<Datum>> {
     }))
 }
 
+/// The first byte is the most significant. Only bytes that fill the type can give a negative number.
+fn from_bytes(bytes: &[u8], to: Type) -> Result<Datum> {
+    let width = to.length() as usize;
+    let bits = || {
+        bytes
+            .iter()
+            .fold(0, |bits: i64, byte| (bits << 8) | i64::from(*byte))
+    };
+    let unused = 64 - 8 * width;
+    integer(
+        (bytes.len() <= width).then(|| (bits() << unused) >> unused),
+        to,
+    )
+}
+
 fn from_float(value: f64, digits: u32, to: Type) -> Result<Option<Datum>> {
     Ok(Some(match to {
         Type::Int2 | Type::Int4 | Type::Int8 => integer(float::to_integer(value), to)?,
@@ -194,6 +213,7 @@ fn from_timestamp(us: i64, source: &Zone, target: &Zone, to: Type) -> Result<Opt
 fn from_jsonb(value: &Jsonb, to: Type) -> Result<Option<Datum>> {
     match (value.node(), to) {
         (_, Type::Json) => Ok(Some(Datum::Json(chunked::shared(&value.text()?)?))),
+        (Node::Null, _) => Ok(Some(Datum::Null)),
         (Node::Bool(value), Type::Bool) => Ok(Some(Datum::Bool(*value))),
         (Node::Number(number), _) if to != Type::Bool => from_numeric(number, to),
         _ => Err(Error::invalid_parameter(format!(

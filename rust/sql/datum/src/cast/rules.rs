@@ -60,6 +60,7 @@ pub fn coercion(from: Type, to: Type) -> Option<Coercion> {
             Coercion::Assignment
         }
         (Type::Int4, Type::Letter) | (Type::Letter, Type::Int4) => Coercion::Explicit,
+        (Type::Bytea, ty) | (ty, Type::Bytea) if ty.is_integer() => Coercion::Explicit,
         (Type::Jsonb, _) if is_number(to) => Coercion::Explicit,
         _ if from.is_string() && to.is_string() => Coercion::Implicit,
         _ if to.category() == Category::String => Coercion::Assignment,

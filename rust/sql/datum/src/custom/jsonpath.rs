@@ -9,7 +9,7 @@ use crate::json::jsonb::Jsonb;
 use crate::json::reader::Kind;
 use crate::jsonpath::evaluate::Query;
 use crate::jsonpath::parser;
-use crate::jsonpath::tree::Path;
+use crate::jsonpath::tree::{JsonPath, path_of};
 use crate::time::Context;
 use crate::types::Type;
 use crate::types::custom::CustomType;
@@ -19,7 +19,8 @@ use crate::value::custom::CustomValue;
 /// The first byte of the binary form, which the text follows.
 const VERSION: u8 = 1;
 
-pub(crate) static JSONPATH: CustomType = CustomType {
+/// `jsonpath`
+pub static JSONPATH: CustomType = CustomType {
     is_comparable: false,
     receive: |context, input, ty| match input.take()? {
         [VERSION] => parse(context, &input.text(context)?, ty),
@@ -60,15 +61,12 @@ const FUNCTIONS: &[Declaration] = &[
     scalar(signature!("jsonb_path_query_first_tz", "jsonb stable"), |c, a| first(Some(c), a)),
 ];
 
-pub(crate) fn path_of(value: &Datum) -> &Path {
-    &value.get::<JsonPath>().path
-}
-
 fn operator(a: &[Datum]) -> Query<'_> {
     Query {
         path: path_of(&a[1]),
         document: a[0].jsonb(),
         variables: None,
+        passed: None,
         is_silent: true,
         zone: None,
     }
@@ -110,12 +108,6 @@ fn first(zone: Option<&Context>, a: &[Datum]) -> Result<Datum> {
 
 fn array(zone: Option<&Context>, a: &[Datum]) -> Result<Datum> {
     Jsonb::array(query(zone, a)?.items()?).map(Datum::Jsonb)
-}
-
-/// SQL cannot compare paths, but the planner compares constants, by their canonical text.
-struct JsonPath {
-    path: Path,
-    text: String,
 }
 
 fn parse(_: &Context, text: &str, _: Type) -> Result<Datum> {

@@ -7,7 +7,7 @@ mod bits;
 pub(crate) mod citext;
 pub(crate) mod extent;
 pub(crate) mod hstore;
-pub(crate) mod jsonpath;
+mod jsonpath;
 mod lsn;
 mod mac;
 mod money;
@@ -20,6 +20,7 @@ mod vector;
 mod xid8;
 
 pub use bits::{BIT, VARBIT};
+pub use jsonpath::JSONPATH;
 pub use lsn::LogPosition;
 pub use network::{CIDR, INET};
 pub use range::{RANGES, RangeFamily};
@@ -37,7 +38,7 @@ pub(crate) static TYPES: &[Type] = &[
     citext::CITEXT.ty(),
     hstore::HSTORE.ty(),
     INET.ty(),
-    jsonpath::JSONPATH.ty(),
+    JSONPATH.ty(),
     lsn::PG_LSN.ty(),
     mac::MACADDR.ty(),
     mac::MACADDR8.ty(),

@@ -55,6 +55,7 @@ const FUNCTIONS: &[Declaration] = &[
     scalar("current_time() timetz stable", |c, _| of_instant(c, c.transaction_us)),
     scalar("timezone(text, timetz) timetz stable", at_time_zone),
     scalar("timezone(interval, timetz) timetz", at_time_zone),
+    scalar("timezone(timetz) timetz stable", |c, a| get(&a[0]).at_offset(c.zone.offset_at(c.transaction_us))),
     scalar("extract(text, timetz) numeric", |_, a| get(&a[1]).field(a[0].str()).map(Datum::Numeric)),
     scalar("date_part(text, timetz) float8", |c, a| match Unit::named(a[0].str()) {
         Some(Unit::Second | Unit::Millisecond) => date_part(c, &[a[0].clone(), Datum::Time(get(&a[1]).local_us())]),
@@ -99,6 +100,13 @@ impl TimeTz {
 
     fn add(self, us: i64) -> Result<Datum> {
         time((self.local_us() + us).rem_euclid(DAY_US), self.offset())
+    }
+
+    fn at_offset(self, offset: i64) -> Result<Datum> {
+        time(
+            (self.utc_us + offset * SECOND_US).rem_euclid(DAY_US),
+            offset,
+        )
     }
 
     fn on(self, date: i32) -> Result<Datum> {
@@ -183,9 +191,5 @@ fn of_instant(context: &Context, instant: i64) -> Result<Datum> {
 }
 
 fn at_time_zone(context: &Context, a: &[Datum]) -> Result<Datum> {
-    let offset = zone(&a[0])?.offset_at(context.transaction_us);
-    time(
-        (get(&a[1]).utc_us + offset * SECOND_US).rem_euclid(DAY_US),
-        offset,
-    )
+    get(&a[1]).at_offset(zone(&a[0])?.offset_at(context.transaction_us))
 }

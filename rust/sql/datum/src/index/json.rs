@@ -10,10 +10,10 @@
 use super::KeyCondition::{self, All, And, Key, Or, Prefix};
 use super::{IndexOperator, KEY_BYTES_MAX, KeyQuery, Keys, OperatorClass};
 use crate::builtins::json_access::keys as names_in;
-use crate::custom::jsonpath::path_of;
 use crate::error::Result;
 use crate::json::descend;
 use crate::json::jsonb::{Jsonb, Node};
+use crate::jsonpath::tree::path_of;
 use crate::time::Context;
 use crate::value::{Datum, sort_key};
 

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use rustc_hash::FxHashSet;
+
 use super::jsonb::{Jsonb, Node};
 use super::subtype::{JsonSubtype, TRAILER};
 use super::{check_depth, descend, write_string};
@@ -90,6 +92,13 @@ pub(crate) fn validate(text: &str) -> Result<()> {
     reader.end()
 }
 
+/// Validates a text with all its escapes, and tells whether no object in it has a key twice.
+pub(crate) fn has_unique_keys(text: &str) -> Result<bool> {
+    let mut reader = Reader::new(text);
+    let is_unique = reader.has_unique_keys()?;
+    reader.end().map(|()| is_unique)
+}
+
 pub(crate) fn parse(text: &str) -> Result<Jsonb> {
     let mut reader = Reader::new(text);
     reader.has_subtypes = text.ends_with(TRAILER);
@@ -107,10 +116,12 @@ pub(crate) fn children(text: &str) -> Result<Vec<(Cow<'_, str>, &str)>> {
     Ok(children)
 }
 
-/// The text without white space and without the members whose value is null.
-pub(crate) fn strip_nulls(text: &str) -> Result<String> {
+/// The text without white space and without the members whose value is null. `in_arrays` also drops null elements.
+pub(crate) fn strip_nulls(text: &str, in_arrays: bool) -> Result<String> {
     let mut out = String::new();
-    Reader::new(text).copy_without_nulls(&mut out).map(|()| out)
+    Reader::new(text)
+        .copy_without_nulls(&mut out, in_arrays)
+        .map(|()| out)
 }
 
 /// The contents of a valid JSON string.
@@ -269,6 +280,24 @@ impl<'a> Reader<'a> {
         }
     }
 
+    fn has_unique_keys(&mut self) -> Result<bool> {
+        match self.kind() {
+            Kind::Array | Kind::Object => {}
+            Kind::String => return unquote(self.value()?).map(|_| true),
+            _ => return self.value().map(|_| true),
+        }
+        let (mut keys, mut is_unique) = (FxHashSet::default(), true);
+        self.container(&mut |reader, key| {
+            if let Some(key) = key {
+                is_unique &= keys.insert(unquote(key)?);
+                check_size(64 * keys.len())?;
+            }
+            is_unique &= reader.has_unique_keys()?;
+            Ok(())
+        })?;
+        Ok(is_unique)
+    }
+
     fn jsonb(&mut self) -> Result<Jsonb> {
         let node = match self.kind() {
             Kind::Null => self.value().map(|_| Node::Null)?,
@@ -299,7 +328,7 @@ impl<'a> Reader<'a> {
         check_size(self.bytes).map(|()| scalar)
     }
 
-    fn copy_without_nulls(&mut self, out: &mut String) -> Result<()> {
+    fn copy_without_nulls(&mut self, out: &mut String, in_arrays: bool) -> Result<()> {
         let (open, close) = match self.kind() {
             Kind::Array => ('[', ']'),
             Kind::Object => ('{', '}'),
@@ -309,7 +338,7 @@ impl<'a> Reader<'a> {
         out.push(open);
         let start = out.len();
         self.container(&mut |reader, key| {
-            if key.is_some() && reader.eat("null") {
+            if (key.is_some() || in_arrays) && reader.eat("null") {
                 return Ok(());
             }
             if out.len() > start {
@@ -319,7 +348,7 @@ impl<'a> Reader<'a> {
                 write_string(out, &unquote(key)?)?;
                 out.push(':');
             }
-            reader.copy_without_nulls(out)
+            reader.copy_without_nulls(out, in_arrays)
         })?;
         out.push(close);
         Ok(())

@@ -14,6 +14,7 @@ use crate::json::jsonb::{Jsonb, Node};
 use crate::numeric::Numeric;
 use crate::pattern::regex::Regex;
 use crate::time::Context;
+use crate::value::Datum;
 
 const INVALID_SUBSCRIPT: SqlState = SqlState("22033");
 const SINGLETON_REQUIRED: SqlState = SqlState("22038");
@@ -28,6 +29,8 @@ pub(crate) struct Query<'a> {
     pub document: &'a Jsonb,
     /// An object. The operators have none, and take every variable for null.
     pub variables: Option<Jsonb>,
+    /// The names and the values of PASSING in turn, which take the place of `variables`.
+    pub passed: Option<&'a [Datum]>,
     /// Whether errors that the document causes are suppressed.
     pub is_silent: bool,
     /// Present if comparisons may use the session's time zone.
@@ -56,10 +59,23 @@ impl Query<'_> {
         }
     }
 
-    pub fn items(&self) -> Result<Vec<Jsonb>> {
+    fn found(&self) -> Result<Vec<Item>> {
         let mut found = Found::default();
         self.run(|evaluator, scope| evaluator.expr(&self.path.expr, scope, &mut found))?;
-        Ok(found.items.iter().map(Item::json).collect())
+        Ok(found.items)
+    }
+
+    pub fn items(&self) -> Result<Vec<Jsonb>> {
+        Ok(self.found()?.iter().map(Item::json).collect())
+    }
+
+    /// Each item also as a value of SQL, if it is a date or a time.
+    pub fn items_with_moments(&self) -> Result<Vec<(Jsonb, Option<Datum>)>> {
+        let both = |item: Item| match item {
+            Item::Json(json) => (json, None),
+            Item::Moment(moment) => (item.json(), Some(moment.value())),
+        };
+        Ok(self.found()?.into_iter().map(both).collect())
     }
 
     pub fn exists(&self) -> Result<Option<bool>> {
@@ -223,11 +239,16 @@ impl Evaluator<'_> {
     }
 
     fn variable(&self, name: &str) -> Result<Item> {
-        let Some(variables) = &self.query.variables else {
-            return Ok(Node::Null.into());
-        };
         let missing = || {
             SqlState::UNDEFINED_OBJECT.error(format!("could not find jsonpath variable \"{name}\""))
+        };
+        if let Some(passed) = self.query.passed {
+            let mut pairs = passed.chunks_exact(2);
+            let pair = pairs.find(|pair| matches!(&pair[0], Datum::Text(own) if **own == *name));
+            return Item::passed(&pair.ok_or_else(missing)?[1]);
+        }
+        let Some(variables) = &self.query.variables else {
+            return Ok(Node::Null.into());
         };
         variables.field(name).map(Item::from).ok_or_else(missing)
     }
@@ -350,6 +371,9 @@ impl Evaluator<'_> {
                 Item::integer(item.elements().map_or(1, |all| all.len() as i64))
             }
             Step::Method(name) => item.numeric_method(name)?,
+            Step::Conversion(name, arguments) => {
+                item.converted(name, arguments, self.query.zone)?
+            }
             Step::Datetime(template) => item.datetime(template.as_deref())?,
         };
         self.follow(rest, next, scope, found)

@@ -9,8 +9,10 @@ use crate::json::jsonb::{Jsonb, Member, Node};
 use crate::numeric::Numeric;
 use crate::time::Context;
 use crate::types::Type;
+use crate::value::Datum;
+use crate::value::to_json::to_jsonb;
 
-const NON_NUMERIC_ITEM: SqlState = SqlState("22036");
+pub(super) const NON_NUMERIC_ITEM: SqlState = SqlState("22036");
 
 #[derive(Clone)]
 pub(super) enum Item {
@@ -35,6 +37,14 @@ impl Item {
         Node::Number(Numeric::integer(value)).into()
     }
 
+    /// A value of PASSING.
+    pub fn passed(value: &Datum) -> Result<Item> {
+        match Moment::of(value)? {
+            Some(moment) => Ok(Item::Moment(moment)),
+            None => to_jsonb(&Context::default(), value).map(Item::Json),
+        }
+    }
+
     pub fn json(&self) -> Jsonb {
         match self {
             Item::Json(value) => value.clone(),
@@ -42,7 +52,7 @@ impl Item {
         }
     }
 
-    fn node(&self) -> Option<&Node> {
+    pub fn node(&self) -> Option<&Node> {
         match self {
             Item::Json(value) => Some(value.node()),
             Item::Moment(_) => None,

@@ -97,19 +97,41 @@ fn token(scanner: &mut Scanner) -> Result<Kind> {
     )
 }
 
+/// Reads digits with single underscores between them, and tells whether there are any.
+fn digits(scanner: &mut Scanner, radix: u32) -> bool {
+    let is_digit = |c: char| c.is_digit(radix);
+    let has_digits = !scanner.take_while(is_digit).is_empty();
+    while has_digits
+        && scanner
+            .rest
+            .strip_prefix('_')
+            .is_some_and(|rest| rest.starts_with(is_digit))
+    {
+        scanner.advance(1);
+        scanner.take_while(is_digit);
+    }
+    has_digits
+}
+
 fn number(scanner: &mut Scanner) -> Result<Kind> {
     let start = *scanner;
-    if !scanner.eat("0") {
-        scanner.digits();
-    }
-    if scanner.eat(".") {
-        scanner.digits();
-    }
-    let lacks_exponent = scanner.eat_ignoring_case("e") && {
-        _ = scanner.eat("+") || scanner.eat("-");
-        scanner.digits().is_empty()
+    let mut bases = [("0x", 16), ("0o", 8), ("0b", 2)].into_iter();
+    let lacks_digits = match bases.find(|(prefix, _)| scanner.eat_ignoring_case(prefix)) {
+        Some((_, radix)) => !digits(scanner, radix),
+        None => {
+            if !scanner.eat("0") {
+                digits(scanner, 10);
+            }
+            if scanner.eat(".") {
+                digits(scanner, 10);
+            }
+            scanner.eat_ignoring_case("e") && {
+                _ = scanner.eat("+") || scanner.eat("-");
+                !digits(scanner, 10)
+            }
+        }
     };
-    match lacks_exponent || !scanner.take_long(is_in_word)?.is_empty() {
+    match lacks_digits || !scanner.take_long(is_in_word)?.is_empty() {
         true => Err(syntax_error(
             "trailing junk after numeric literal",
             scanner.since(start),

@@ -1,5 +1,6 @@
 //! Parses a path by precedence climbing. Predicates and values share one tree, so each operator checks which it gets.
 
+use super::conversions::CONVERSIONS;
 use super::lexer::{Kind, Token, syntax_error, tokens};
 use super::tree::{
     COMPARISON_PRIORITY, Expr, Head, LAST_LEVEL, Path, Predicate, SIGN_PRIORITY, STARTS_WITH, Step,
@@ -205,7 +206,7 @@ impl<'a> Parser<'a> {
             Some(Kind::Symbol("$")) => Head::Root,
             Some(Kind::Symbol("@")) if self.open_filters > 0 => Head::Current,
             Some(Kind::Symbol("@")) => return misplaced("@ is not allowed in root expressions"),
-            Some(Kind::Number) => literal(Node::Number(Numeric::parse(self.rest[0].text)?)),
+            Some(Kind::Number) => literal(Node::Number(Numeric::parse_input(self.rest[0].text)?)),
             Some(Kind::String(text)) => literal(Node::String(text.as_str().into())),
             Some(Kind::Variable(name)) => Head::Variable(name.clone()),
             Some(Kind::Word(word)) if word == "null" => literal(Node::Null),
@@ -280,6 +281,13 @@ impl<'a> Parser<'a> {
             return self.string().map(Step::Key);
         };
         self.advance();
+        if let Some((name, most)) = CONVERSIONS
+            .into_iter()
+            .find(|of| word.eq_ignore_ascii_case(of.0))
+            && self.take("(")
+        {
+            return self.conversion(name, most);
+        }
         let step = match METHODS
             .into_iter()
             .find(|name| word.eq_ignore_ascii_case(name))
@@ -291,6 +299,25 @@ impl<'a> Parser<'a> {
             _ => return Ok(Step::Key(word.clone())),
         };
         self.expect(")").map(|()| step)
+    }
+
+    /// The integers in the parentheses of a method. Only those of `.decimal()` can have a sign.
+    fn conversion(&mut self, name: &'static str, count_max: usize) -> Result<Step> {
+        let mut arguments = Vec::new();
+        while !self.take(")") {
+            let has_more = arguments.is_empty() || self.take(",");
+            self.require(has_more && arguments.len() < count_max)?;
+            let is_negative = name == "decimal" && !self.take("+") && self.take("-");
+            let next = self.rest.first().filter(|next| next.kind == Kind::Number);
+            let number = next.and_then(|next| Numeric::parse_grouped_integer(next.text));
+            arguments.push(
+                number
+                    .ok_or_else(|| self.unexpected())??
+                    .negated_if(is_negative),
+            );
+            self.advance();
+        }
+        Ok(Step::Conversion(name, arguments))
     }
 
     fn level(&mut self) -> Result<u32> {

@@ -6,7 +6,19 @@ use super::lexer::{TOKENS_MAX, tokens};
 use crate::error::{Result, check_size};
 use crate::json::jsonb::{Jsonb, Node};
 use crate::json::{descend, write_string};
+use crate::numeric::Numeric;
 use crate::pattern::regex::Options;
+use crate::value::Datum;
+
+/// A value of the type `jsonpath`. SQL cannot compare paths, but the planner compares constants, by their canonical text.
+pub(crate) struct JsonPath {
+    pub path: Path,
+    pub text: String,
+}
+
+pub(crate) fn path_of(value: &Datum) -> &Path {
+    &value.get::<JsonPath>().path
+}
 
 /// The level of `.**{last}`.
 pub(super) const LAST_LEVEL: u32 = u32::MAX;
@@ -62,6 +74,8 @@ pub(crate) enum Step {
     /// A method without arguments, by its name.
     Method(&'static str),
     Datetime(Option<String>),
+    /// A method that converts to a type of SQL, with its precision and scale.
+    Conversion(&'static str, Vec<Numeric>),
 }
 
 pub(super) const STARTS_WITH: &str = "starts with";
@@ -243,6 +257,10 @@ impl Step {
             }
             Step::Filter(condition) => condition.write_between(out, "?(", ")")?,
             Step::Method(name) => out.extend([".", name, "()"]),
+            Step::Conversion(name, arguments) => {
+                let arguments = Vec::from_iter(arguments.iter().map(Numeric::to_string));
+                _ = write!(out, ".{name}({})", arguments.join(","));
+            }
             Step::Datetime(template) => {
                 out.push_str(".datetime(");
                 if let Some(template) = template {

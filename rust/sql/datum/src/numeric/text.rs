@@ -29,7 +29,53 @@ fn plain(text: &str) -> Option<Numeric> {
     Some(Numeric(Repr::Small(sign * value, scale.unwrap_or(0))))
 }
 
+/// A text without its underscores, if each stands between two digits.
+fn ungrouped(text: &str, radix: u32) -> Option<String> {
+    let is_digit = |c: char| c.is_digit(radix);
+    text.match_indices('_')
+        .all(|(at, _)| text[..at].ends_with(is_digit) && text[at + 1..].starts_with(is_digit))
+        .then(|| text.replace('_', ""))
+}
+
 impl Numeric {
+    /// As [`Numeric::parse`], with the further forms that SQL has: `1_000.5`, `0x1F`, `0o17` and `0b11`.
+    #[inline]
+    pub(crate) fn parse_input(text: &str) -> Result<Numeric> {
+        Numeric::parse(text).or_else(|error| {
+            let number = trim(text);
+            let decimal = || Numeric::parse(&ungrouped(number, 10)?).ok().map(Ok);
+            Numeric::parse_grouped_integer(number)
+                .or_else(decimal)
+                .unwrap_or(Err(error))
+        })
+    }
+
+    /// Reads an integer that may have underscores and the prefix of a base. `None` if the text is no such integer.
+    #[cold]
+    pub(crate) fn parse_grouped_integer(text: &str) -> Option<Result<Numeric>> {
+        let (negative, number) = split_sign(text);
+        let radix = match number.as_bytes() {
+            [b'0', b'x' | b'X', ..] => 16,
+            [b'0', b'o' | b'O', ..] => 8,
+            [b'0', b'b' | b'B', ..] => 2,
+            _ => 10,
+        };
+        let digits = match radix {
+            10 => number,
+            _ => number[2..].strip_prefix('_').unwrap_or(&number[2..]),
+        };
+        let digits = ungrouped(digits, radix)
+            .filter(|digits| !digits.is_empty() && digits.chars().all(|c| c.is_digit(radix)))?;
+        let magnitude = match radix {
+            10 => Numeric::parse(&digits),
+            _ if digits.trim_start_matches('0').len() as i64 > 4 * WHOLE_DIGITS_MAX => {
+                Err(overflow())
+            }
+            _ => Numeric::at_any_scale(&BigInt::parse_bytes(digits.as_bytes(), radix)?, 0),
+        };
+        Some(magnitude.map(|magnitude| magnitude.negated_if(negative)))
+    }
+
     #[inline]
     pub(crate) fn parse(text: &str) -> Result<Numeric> {
         plain(text).map_or_else(|| Numeric::parse_any(text), Ok)

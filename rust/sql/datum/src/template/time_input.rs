@@ -50,7 +50,9 @@ pub(crate) fn parts(text: &str, template: &str) -> Result<Parts> {
     let parts = Parts {
         date: has(Slot::Year, Slot::Julian).then_some(date),
         time: has(Slot::Hour, Slot::IsPm).then_some(time),
-        offset: zone.as_ref().map(|zone| zone.offset_at(0)),
+        offset: zone
+            .as_ref()
+            .map(|zone| zone.offset_at(zone.join(date.into(), time).unwrap_or(0))),
     };
     match (parts.date, parts.time, zone) {
         (_, None, Some(_)) => Err(invalid("datetime format is zoned but not timed")),
@@ -97,6 +99,8 @@ struct Reader<'a> {
     is_iso: Option<bool>,
     has_12_hours: bool,
     is_west: bool,
+    /// The zone whose abbreviation `TZ` has read.
+    named_zone: Option<Zone>,
     /// Whether the year has at most two digits, so that `CC` completes it.
     has_short_year: bool,
     /// The digits of a second that `FF1` to `FF6` keep.
@@ -110,8 +114,9 @@ fn invalid(message: impl Into<String>) -> Error {
 /// Whether the digits of a field end where those of the next item could begin.
 fn starts_with_digit(item: &Item) -> bool {
     match item {
+        Item::Field(field) if field.name == "TZ" => false,
         Item::Field(field) => ![
-            "A", "B", "P", "DAY", "Day", "DY", "Dy", "MO", "Mo", "RM", "TZH", "FX",
+            "A", "B", "P", "DAY", "Day", "DY", "Dy", "MO", "Mo", "RM", "TZH", "OF", "FX",
         ]
         .iter()
         .any(|word| field.name.starts_with(word)),
@@ -129,6 +134,7 @@ impl<'a> Reader<'a> {
             is_iso: None,
             has_12_hours: false,
             is_west: false,
+            named_zone: None,
             has_short_year: false,
             precision: 6,
         };
@@ -219,12 +225,28 @@ impl<'a> Reader<'a> {
                 let year = i32::try_from(thousands * 1000 + self.number(name, 3, is_full)?.0);
                 (Slot::Year, year.map_err(|_| self.out_of_range())?.into())
             }
-            "TZH" => {
+            "TZ" if self.scanner.sees(|c| c.is_ascii_alphabetic()) => {
+                const LETTERS_MAX: usize = 10;
+                let letters = { self.scanner }.letters();
+                let mut lengths = (1..=letters.len().min(LETTERS_MAX)).rev();
+                let found = lengths
+                    .find_map(|length| Some((length, Zone::abbreviated(&letters[..length])?)));
+                let (length, zone) =
+                    found.ok_or_else(|| self.unexpected(name, letters, LETTERS_MAX))?;
+                self.scanner.advance(length);
+                self.named_zone = Some(zone);
+                return Ok(());
+            }
+            "TZH" | "TZ" | "OF" => {
                 // A minus that was skipped as a separator is the sign after all.
                 let follows_minus =
                     has_surplus && self.scanner.since(Scanner::new(self.text)).ends_with('-');
                 self.is_west = !self.scanner.eat("+") && (self.scanner.eat("-") || follows_minus);
-                (Slot::ZoneHour, self.number(name, 2, is_fixed)?.0)
+                let hours = self.number(name, 2, is_fixed)?.0;
+                if name != "TZH" && self.scanner.eat(":") {
+                    self.slots[Slot::ZoneMinute as usize] = Some(self.number(name, 2, is_fixed)?.0);
+                }
+                (Slot::ZoneHour, hours)
             }
             _ => self.numeric_field(name, is_fixed)?,
         };
@@ -455,7 +477,7 @@ impl<'a> Reader<'a> {
         let [hours, minutes] =
             [Slot::ZoneHour, Slot::ZoneMinute].map(|slot| self.slots[slot as usize]);
         if hours.or(minutes).is_none() {
-            return Ok(None);
+            return Ok(self.named_zone.clone());
         }
         let (hours @ 0..16, minutes @ 0..60) = (hours.unwrap_or(0), minutes.unwrap_or(0)) else {
             return Err(Fault::Offset.error(Type::TimestampTz, self.text));

@@ -111,6 +111,7 @@ pub(crate) fn of_interval(name: &str, interval: Interval) -> Result<Numeric> {
             Numeric::new(years + join(months % 12 * 30 + days, 0) + micros, 6)
         }
         (Unit::Day, _) => Numeric::integer(days),
+        (Unit::Week, _) => Numeric::integer(days / 7),
         (Unit::Month, _) => Numeric::integer(months % 12),
         (Unit::Quarter, _) => Numeric::integer(months % 12 / 3 + 1),
         (_, Some(length)) => Numeric::integer(months / length),

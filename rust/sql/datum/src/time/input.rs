@@ -296,6 +296,7 @@ impl Fields {
                 '0'..='9' => self.read_digits(&mut scanner)?,
                 'a'..='z' => self.read_letters(context, &mut scanner)?,
                 '-' if scanner.eat("-infinity") => set(&mut self.infinite, true)?,
+                '+' if scanner.eat("+infinity") => set(&mut self.infinite, false)?,
                 '+' | '-' => {
                     scanner.take();
                     scanner.skip_space();

@@ -4,7 +4,7 @@ use super::calendar::{DAY_US, HOUR_US, MINUTE_US, SECOND_US};
 use super::input::{Fault, Parsed, clock_fields, integer};
 use super::interval::Interval;
 use super::unit::Unit;
-use crate::error::{Result, SqlState, ensure};
+use crate::error::{Error, Result, SqlState, ensure};
 use crate::scanner::{Scanner, all_digits, split_sign};
 use crate::style::IntervalStyle;
 use crate::types::Type;
@@ -21,6 +21,13 @@ impl Interval {
         style: IntervalStyle,
         fields: IntervalFields,
     ) -> Result<Interval> {
+        if split_sign(text.trim_ascii())
+            .1
+            .trim_ascii()
+            .eq_ignore_ascii_case("infinity")
+        {
+            return Err(Error::unsupported("an infinite interval"));
+        }
         let mut sum = Sum {
             fields,
             ..Sum::default()

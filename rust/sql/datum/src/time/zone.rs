@@ -165,7 +165,7 @@ impl Zone {
         zone.ok_or_else(|| Error::invalid_parameter(format!("time zone \"{name}\" not recognized")))
     }
 
-    fn abbreviated(name: &str) -> Option<Zone> {
+    pub(crate) fn abbreviated(name: &str) -> Option<Zone> {
         if let Some(minutes) = meaning(STANDARD, name).or_else(|| meaning(DAYLIGHT, name)) {
             return Zone::fixed(minutes * 60);
         }

@@ -535,6 +535,7 @@ impl Modifier {
     /// The reverse of [`Modifier::code`]. A code that the type cannot have stands for no modifier.
     pub fn from_code(ty: Type, code: i64) -> Modifier {
         let arguments = match ty.scalar() {
+            _ if code == -1 => return Modifier::None,
             Type::Varchar | Type::Char => vec![code - 4],
             Type::Numeric => vec![(code - 4) >> 16, (((code - 4) & 0x7ff) ^ 0x400) - 0x400],
             Type::Interval if code > 0xffff => vec![code >> 16, code & 0xffff],

@@ -1,5 +1,6 @@
 //! The input and output functions of the types.
 
+use super::modifier::apply_modifier;
 use super::vector::Vector;
 use super::{Datum, array_text, bytes, letter};
 use crate::chunked;
@@ -11,7 +12,7 @@ use crate::numeric::Numeric;
 use crate::scanner::{all_digits, split_sign, trim};
 use crate::time::interval::Interval;
 use crate::time::{Context, input, output};
-use crate::types::{Category, Type};
+use crate::types::{Category, Coercion, Modifier, Type};
 
 impl Datum {
     /// Reads a value of type `ty` from its text.
@@ -47,7 +48,7 @@ impl Datum {
             }
             Type::Float4 => Datum::Float4(float::parse(text, ty)? as f32),
             Type::Float8 => Datum::Float8(float::parse(text, ty)?),
-            Type::Numeric => Datum::Numeric(Numeric::parse(text)?),
+            Type::Numeric => Datum::Numeric(Numeric::parse_input(text)?),
             Type::Bytea => Datum::long_bytes(
                 text.strip_prefix("\\x")
                     .map_or_else(|| bytes::from_escaped(text), bytes::from_hex)?,
@@ -67,6 +68,22 @@ impl Datum {
             Type::Record => return Err(Error::unsupported("input of anonymous composite types")),
             Type::Array(element) => array_text::parse_array(context, text, *element)?,
         })
+    }
+
+    /// The same for a type with a length or a precision, to which the value is fitted as in an assignment.
+    pub fn parse_modified(
+        context: &Context,
+        text: &str,
+        ty: Type,
+        modifier: Modifier,
+    ) -> Result<Datum> {
+        let value = match (ty, modifier) {
+            (Type::Interval, Modifier::Fields(fields, _)) => Datum::Interval(
+                Interval::parse_fields(text, context.styles.interval, fields)?,
+            ),
+            _ => Datum::parse(context, text, ty)?,
+        };
+        apply_modifier(value, modifier, Coercion::Assignment)
     }
 
     /// An OID or an array of OIDs as a value of a type like `regclass`. Any names that it has are replaced.
@@ -169,13 +186,17 @@ fn parse_bool(text: &str) -> Option<bool> {
 
 fn parse_integer(text: &str, ty: Type) -> Result<i64> {
     let number = trim(text);
-    number
-        .parse()
-        .ok()
-        .filter(|&value| ty.holds(value))
-        .ok_or_else(|| match split_sign(number).1 {
-            digits if digits.is_empty() || !all_digits(digits) => Error::invalid_input(ty, text),
-            _ => SqlState::NUMERIC_VALUE_OUT_OF_RANGE
-                .error(format!("value \"{text}\" is out of range for type {ty}")),
-        })
+    let digits = split_sign(number).1;
+    let value = match number.parse::<i64>() {
+        Ok(value) => Some(value),
+        Err(_) if !digits.is_empty() && all_digits(digits) => None,
+        Err(_) => match Numeric::parse_grouped_integer(number).filter(|_| ty.is_integer()) {
+            Some(value) => value.ok().and_then(|value| value.to_i64()),
+            None => return Err(Error::invalid_input(ty, text)),
+        },
+    };
+    value.filter(|&value| ty.holds(value)).ok_or_else(|| {
+        SqlState::NUMERIC_VALUE_OUT_OF_RANGE
+            .error(format!("value \"{text}\" is out of range for type {ty}"))
+    })
 }

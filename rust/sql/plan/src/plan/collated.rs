@@ -148,13 +148,14 @@ impl Expr {
     }
 }
 
-/// `lower`, `upper` and `initcap` in a collation. The second argument is its language, or is empty if only the letters
+/// `lower`, `upper`, `initcap` and `casefold` in a collation. The second argument is its language, or is empty if only the letters
 /// of ASCII have a case. Stored indexes name these functions.
 pub static CASE_FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     Function::scalars(&[
         ("lower_in(text, text) text", |_, a| convert(a, lower)),
         ("upper_in(text, text) text", |_, a| convert(a, upper)),
         ("initcap_in(text, text) text", |_, a| convert(a, initcap)),
+        ("casefold_in(text, text) text", |_, a| convert(a, casefold)),
     ])
 });
 
@@ -183,6 +184,20 @@ fn upper(text: &str, language: &str) -> String {
         "" => text.to_ascii_uppercase(),
         "tr" | "az" => uppercase(&text.replace('i', "İ")),
         _ => uppercase(text),
+    }
+}
+
+/// Unicode's full case folding. It equals a round trip through the upper case, except for the dotless i and Cherokee.
+fn casefold(text: &str, language: &str) -> String {
+    let fold = |c: char| match c {
+        'ı' => c.to_string(),
+        '\u{13a0}'..='\u{13fd}' | '\u{ab70}'..='\u{abbf}' => uppercase(&c.to_string()),
+        _ => lowercase(&uppercase(&lower(&c.to_string(), language))),
+    };
+    match language {
+        "tr" | "az" => text.replace('I', "ı").chars().map(fold).collect(),
+        _ if text.is_ascii() => text.to_ascii_lowercase(),
+        _ => text.chars().map(fold).collect(),
     }
 }
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use aurora_datum::text_search::{BuiltIn, Configuration};
 use aurora_datum::{
-    Body, Coercion, CompositeField, Context, Datum, Function, Modifier, Type, built_in_functions,
+    Body, Coercion, CompositeField, Context, Datum, Function, Modifier, Type, TypeArgument,
+    built_in_functions,
 };
 use aurora_sql_catalog::{Object, Objects, TextCollation, declared_type, type_declaration};
 use serde::{Deserialize, Serialize};
@@ -55,6 +56,8 @@ enum Step {
     Constant(Option<String>),
     /// The definition of a user's text search configuration.
     Configuration(Vec<Vec<String>>),
+    /// A constant that tells a function the type of its result.
+    Type(String),
     Slot(Slot),
     /// The name, and the declared types of the parameters.
     Call(String, Vec<String>),
@@ -174,7 +177,9 @@ impl Code {
         };
         self.types.iter_mut().for_each(retype);
         for (step, ..) in &mut self.steps {
-            if let Step::Routine {
+            if let Step::Type(text) = step {
+                retype(text);
+            } else if let Step::Routine {
                 oid,
                 parameters,
                 result,
@@ -196,8 +201,8 @@ impl Code {
         }
     }
 
-    /// See [`super::has_collated_call`].
-    pub fn has_collated_call(&self) -> bool {
+    /// See [`super::needs_level_17`].
+    pub fn needs_level_17(&self) -> bool {
         self.steps.iter().any(|(step, ..)| match step {
             Step::Constant(Some(text)) => {
                 text.starts_with(aurora_datum::ASCII_PATTERN)
@@ -206,6 +211,16 @@ impl Code {
                     })
             }
             Step::Routine { collation, .. } => !collation.is_empty(),
+            Step::Type(_) => true,
+            Step::Call(name, declared) => matches!(
+                (
+                    name.as_str(),
+                    &Vec::from_iter(declared.iter().map(String::as_str))[..]
+                ),
+                ("reverse", ["bytea"])
+                    | ("timezone", [_])
+                    | ("json_strip_nulls" | "jsonb_strip_nulls", [_, _])
+            ),
             _ => false,
         })
     }
@@ -268,9 +283,13 @@ impl Code {
 impl Step {
     fn of(kind: &ExprKind) -> Option<Step> {
         Some(match kind {
-            ExprKind::Constant(value) => match value.downcast::<Configuration>() {
-                Some(of) => Step::Configuration(of.stored()),
-                None => Step::Constant(value.to_stored_text()),
+            ExprKind::Constant(value) => match (
+                value.downcast::<Configuration>(),
+                value.downcast::<TypeArgument>(),
+            ) {
+                (Some(of), _) => Step::Configuration(of.stored()),
+                (_, Some(of)) => Step::Type(type_declaration(of.0, Modifier::None)),
+                _ => Step::Constant(value.to_stored_text()),
             },
             ExprKind::Slot(slot) => Step::Slot(*slot),
             ExprKind::Call(function, of) => {
@@ -360,6 +379,9 @@ impl Step {
             }
             Step::Configuration(stored) => {
                 ExprKind::Constant(Datum::custom(Configuration::from_stored(&stored)?))
+            }
+            Step::Type(text) => {
+                ExprKind::Constant(Datum::custom(TypeArgument(declared_type(&text)?.0)))
             }
             Step::Constant(None) => ExprKind::Constant(Datum::Null),
             Step::Constant(Some(name)) if ty == Type::RegConfig => {

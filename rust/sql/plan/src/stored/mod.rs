@@ -287,13 +287,13 @@ pub fn with_types(
     expr
 }
 
-/// Whether an expression has a pattern in the collation `C`, or calls a routine with a collation. Storing it needs feature
-/// level 17.
-pub fn has_collated_call(expr: &Stored) -> bool {
+/// Whether storing an expression needs feature level 17: it has a pattern in the collation `C`, calls a routine with a
+/// collation, passes a type, or calls an overload that release 0.3 lacks.
+pub fn needs_level_17(expr: &Stored) -> bool {
     let mut found = false;
     expr.walk(&mut |part| {
         if let Stored::Sql(call, _) = part {
-            found |= Code::parse(&call.code).is_some_and(|code| code.has_collated_call());
+            found |= Code::parse(&call.code).is_some_and(|code| code.needs_level_17());
         }
     });
     found

@@ -207,6 +207,11 @@ impl Session {
         Ok(session)
     }
 
+    /// Records the method by which the client has logged in, for `system_user`.
+    pub fn note_authentication(&mut self, method: &'static str) {
+        Arc::make_mut(&mut self.settings).identity.authentication = Some(method);
+    }
+
     /// Takes the settings of `ALTER ROLE` and `ALTER DATABASE`. One that is no longer valid only gives a warning.
     pub fn apply_stored_settings(&mut self, host: &dyn Host) -> Result<()> {
         if self.settings.is_mysql() {

@@ -12,7 +12,8 @@ use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::mysql::ddl::Statement as MySqlStatement;
 use aurora_sql_syntax::tables::{Maintenance, TableAction, TableStatement, Tuning};
 use aurora_sql_syntax::{
-    Creation, FaultStatement, ObjectAction, ObjectKind, ObjectStatement, with_large_stack,
+    Creation, FaultStatement, ObjectAction, ObjectKind, ObjectStatement, has_newer_expression,
+    with_large_stack,
 };
 use aurora_sql_system::settings::Settings;
 use sqlparser::ast;
@@ -272,7 +273,16 @@ fn apply(
     };
     let outcome = writing_in(context, settings, || match tree.is_copy() {
         true => run(&ddl),
-        false => ddl.isolated(run),
+        false => ddl.isolated(|ddl| {
+            let outcome = run(ddl)?;
+            if !settings.is_mysql()
+                && !ddl.txn.options.read_only
+                && has_newer_expression(request.text)
+            {
+                ddl.allow_format_17()?;
+            }
+            Ok(outcome)
+        }),
     });
     interrupt::confirm()
         .and(outcome)

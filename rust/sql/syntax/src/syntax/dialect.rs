@@ -73,6 +73,14 @@ impl Dialect for Postgres {
         BASE.dialect()
     }
 
+    fn supports_numeric_literal_underscores(&self) -> bool {
+        true
+    }
+
+    fn supports_non_decimal_integer_literals(&self) -> bool {
+        true
+    }
+
     /// ON may follow a select list, in `INSERT ... SELECT 1 ON CONFLICT`.
     fn is_column_alias(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
         !matches!(keyword, Keyword::ON | Keyword::FOR | Keyword::WINDOW)
@@ -109,6 +117,9 @@ impl Dialect for Postgres {
                     Token::LParen => other_precedence(),
                     _ => self.prec_unknown(),
                 }))
+            }
+            Token::Word(_) if operands::sees_at_local(parser) => {
+                Some(Ok(BASE.prec_value(Precedence::AtTz)))
             }
             // These are operators of other dialects, and names here.
             Token::Word(word)
@@ -192,7 +203,9 @@ impl Dialect for Postgres {
         _: u8,
     ) -> Option<Result<Expr, ParserError>> {
         use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, NotEq};
-        if let Some(test) = operands::quantified(parser, left) {
+        if operands::sees_at_local(parser) {
+            return Some(Ok(operands::local_time(parser, left)));
+        } else if let Some(test) = operands::quantified(parser, left) {
             return Some(test);
         }
         let next = parser.peek_token_ref();

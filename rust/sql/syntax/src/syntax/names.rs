@@ -5,7 +5,7 @@ use sqlparser::ast;
 
 /// The words that cannot name a table or a column without quotes, in alphabetical order.
 #[rustfmt::skip]
-const RESERVED: [&str; 77] = [
+pub(super) const RESERVED: [&str; 77] = [
     "all", "analyse", "analyze", "and", "any", "array", "as", "asc", "asymmetric", "both", "case", "cast", "check",
     "collate", "column", "constraint", "create", "current_catalog", "current_date", "current_role", "current_time",
     "current_timestamp", "current_user", "default", "deferrable", "desc", "distinct", "do", "else", "end", "except",

@@ -52,8 +52,8 @@ fn quoted_length(bytes: &[u8], quote: u8) -> usize {
 
 fn number_length(bytes: &[u8]) -> usize {
     let is_part = |at: &usize| match bytes[*at] {
-        b'+' | b'-' => matches!(bytes[at - 1], b'e' | b'E'),
-        byte => byte.is_ascii_digit() || b".eE".contains(&byte),
+        b'+' | b'-' => matches!(bytes[at - 1], b'e' | b'E') && !matches!(bytes[1], b'x' | b'X'),
+        byte => byte.is_ascii_hexdigit() || b"._xXoO".contains(&byte),
     };
     1 + (1..bytes.len()).take_while(is_part).count()
 }

@@ -99,7 +99,7 @@ pub(super) fn joined(pieces: &[Piece<'_>]) -> String {
 }
 
 /// The position of the parenthesis that is open at a position.
-fn opening(pieces: &[Piece<'_>], at: usize) -> Option<usize> {
+pub(super) fn opening(pieces: &[Piece<'_>], at: usize) -> Option<usize> {
     let mut depth = 0;
     pieces[..at].iter().rposition(|piece| {
         depth += i32::from(piece.token == Token::RParen) - i32::from(piece.token == Token::LParen);
@@ -113,7 +113,10 @@ pub(super) fn cast_type(pieces: &[Piece<'_>], at: usize) -> Option<(usize, ast::
     let before = at.checked_sub(1);
     let is_in_cast =
         || opening(pieces, at).is_some_and(|open| is_at(pieces, open.checked_sub(1), &["cast"]));
-    if !(is_at(pieces, before, &["::"]) || is_at(pieces, before, &["as"]) && is_in_cast()) {
+    let is_type = is_at(pieces, before, &["::"])
+        || is_at(pieces, before, &["as"]) && is_in_cast()
+        || super::json_text::begins_type(pieces, at);
+    if !is_type {
         return None;
     }
     let tokens = pieces[at..]
@@ -231,6 +234,9 @@ pub fn with_column_ids(mut expr: &ast::Expr, id_of: &dyn Fn(&str) -> Option<u16>
     }
     edited(&expr.to_string(), |pieces, at| {
         if let Some((count, _)) = cast_type(pieces, at) {
+            return Some((count, joined(&pieces[at..at + count])));
+        }
+        if let Some(count) = super::json_text::keyword_count(pieces, at) {
             return Some((count, joined(&pieces[at..at + count])));
         }
         let mut path = path_at(pieces, at);

@@ -2,7 +2,7 @@
 
 use std::cell::LazyCell;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Tokenizer};
 
 use super::dialect::Postgres;
@@ -93,14 +93,6 @@ pub(super) fn of_statement(text: &str) -> Result<Vec<TokenWithSpan>> {
             Token::Number(_, has_suffix) if *has_suffix || touches_word() => {
                 "a letter follows a number; separate them with a space"
             }
-            // The tokenizer takes `0x1f` for `x'1f'`, which is one character longer.
-            Token::HexStringLiteral(digits)
-                if token.span.end.line == token.span.start.line
-                    && token.span.end.column - token.span.start.column
-                        == digits.chars().count() as u64 + 2 =>
-            {
-                "a number cannot be hexadecimal; write x'1f'::int"
-            }
             Token::DoubleEq => {
                 let error = Error::new(
                     SqlState::UNDEFINED_FUNCTION,
@@ -112,7 +104,29 @@ pub(super) fn of_statement(text: &str) -> Result<Vec<TokenWithSpan>> {
         };
         return Err(Error::new(SqlState::SYNTAX_ERROR, fault).at(position(text, token.span)));
     }
+    for token in &mut tokens {
+        if let Token::Number(digits, _) = &mut token.token
+            && is_grouped_or_based(digits)
+        {
+            *digits = in_decimal(digits)?;
+        }
+    }
     Ok(tokens)
+}
+
+/// Whether a number has underscores, or the prefix of a base.
+pub(super) fn is_grouped_or_based(digits: &str) -> bool {
+    digits.contains(['_', 'x', 'X', 'o', 'O', 'b', 'B'])
+}
+
+fn in_decimal(digits: &str) -> Result<String> {
+    if !digits.contains(['x', 'X', 'o', 'O', 'b', 'B']) {
+        return Ok(digits.replace('_', ""));
+    }
+    let context = Context::default();
+    Ok(Datum::parse(&context, digits, Type::Numeric)?
+        .to_text(&context)
+        .unwrap_or_default())
 }
 
 /// Refuses a statement by its first words, whether or not the parser could read the rest.

@@ -32,7 +32,7 @@ pub fn with_type_marks(text: &str, oid_of: &dyn Fn(&[String]) -> Option<u32>) ->
         let (path, before) = (path_at(pieces, at), at.checked_sub(1));
         let (oid, count) = (oid_of(&path)?, (2 * path.len()).checked_sub(1)?);
         let is_type = match pieces.get(at + count).map(|next| &next.token) {
-            _ if is_at(pieces, before, &["::", "as"]) => true,
+            _ if is_at(pieces, before, &["::", "as", "returning"]) => true,
             _ if is_at(pieces, before, &[".", "time"]) => false,
             Some(Token::LParen) => path.len() > 1 || overloads(&path[0]).is_empty(),
             next => matches!(next, Some(Token::SingleQuotedString(_))),

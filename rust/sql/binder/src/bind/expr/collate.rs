@@ -22,7 +22,7 @@ pub(crate) const COLLATION_MISMATCH: SqlState = SqlState("42P21");
 const INDETERMINATE_COLLATION: SqlState = SqlState("42P22");
 
 /// In the order of [`CASE_FUNCTIONS`].
-const CASE_NAMES: [&str; 3] = ["lower", "upper", "initcap"];
+const CASE_NAMES: [&str; 4] = ["lower", "upper", "initcap", "casefold"];
 
 /// Refuses two COLLATE clauses that differ.
 pub(crate) fn checked(derivation: Derivation) -> Result<Derivation> {
@@ -281,7 +281,9 @@ impl Binder<'_> {
                     );
                 }
                 (Some(case), _, Some(language)) => {
-                    return converted(case, arguments.remove(0), language);
+                    // Only ICU folds otherwise than it lowers.
+                    let lowers = function.name == "casefold" && !locale.is_icu;
+                    return converted(if lowers { 0 } else { case }, arguments.remove(0), language);
                 }
                 (_, Some("ILIKE"), Some(language)) => {
                     let lowered = arguments
@@ -293,6 +295,21 @@ impl Binder<'_> {
                     );
                 }
                 _ => {}
+            }
+        }
+        if let ("array_sort", [array, options @ ..]) = (function.name, &arguments[..]) {
+            refuse(&[(
+                !array.ty.is_comparable(),
+                "sorting an array whose elements have no order",
+            )])?;
+            let rule = self.key_rule(Comparison::Lt, [array])?;
+            if !rule.is_plain() {
+                return self.sharing(array.clone(), |binder, array| {
+                    binder.call(
+                        "_array_sort_by",
+                        [&[array.clone(), rule.keys(array.clone())][..], options].concat(),
+                    )
+                });
             }
         }
         if let ("width_bucket", [value, bounds]) = (function.name, &arguments[..]) {

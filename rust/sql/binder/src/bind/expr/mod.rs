@@ -12,6 +12,7 @@ use aurora_sql_plan::{Comparison, Derivation, Expr, ExprKind, Quantifier, Shape}
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::overloads::{marked, symbol_of, written_fields};
 use aurora_sql_syntax::program::ASSIGNED_PART;
+use aurora_sql_syntax::queries::at_local;
 use aurora_sql_syntax::{name_of, name_parts, recurse, refuse};
 use sqlparser::ast::{self, BinaryOperator as Binary, UnaryOperator as Unary};
 
@@ -94,6 +95,9 @@ impl Binder<'_> {
             && let Some(value) = self.mysql_value(tree)?
         {
             return Ok(value);
+        }
+        if let Some(moment) = at_local(tree) {
+            return self.call_on("timezone", [moment]);
         }
         if self.routines.has_operations
             && let Some(value) = self.defined_operation(tree)?

@@ -308,6 +308,8 @@ impl Binder<'_> {
             } else if let Some(source) = self.selected_partitions(factor)? {
                 return Ok(source);
             }
+        } else if let Some(source) = self.json_table_source(factor)? {
+            return Ok(source);
         }
         if let Some(source) = self.rows_from(factor)? {
             return Ok(source);

@@ -3,6 +3,7 @@
 use aurora_datum::{Datum, Error, Extension, Function, Result, SqlState, Type, overloads};
 use aurora_sql_catalog::{INFORMATION_SCHEMA, PG_CATALOG};
 use aurora_sql_plan::Expr;
+use aurora_sql_plan::executor::external_overloads;
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::{name_of, name_parts};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr};
@@ -196,6 +197,11 @@ impl Binder<'_> {
             .count();
         let mut values = self.written_arguments(&arguments[..count])?;
         let mut named: Vec<(String, Expr)> = Vec::new();
+        let candidates = || {
+            overloads(function)
+                .iter()
+                .chain(external_overloads(function))
+        };
         for argument in &arguments[count..] {
             let (FunctionArg::Named {
                 name,
@@ -213,8 +219,7 @@ impl Binder<'_> {
             let name = name_of(name);
             if named.iter().any(|(earlier, _)| *earlier == name) {
                 return syntax_error(format!("argument name \"{name}\" used more than once"));
-            } else if !overloads(function)
-                .iter()
+            } else if !candidates()
                 .flat_map(Function::named_parameters)
                 .any(|(own, _)| own == name)
             {
@@ -226,10 +231,7 @@ impl Binder<'_> {
             named.push((name, self.expr(tree)?));
         }
         if !named.is_empty() {
-            let Some(rest) = overloads(function)
-                .iter()
-                .find_map(|of| arranged(of, count, &named))
-            else {
+            let Some(rest) = candidates().find_map(|of| arranged(of, count, &named)) else {
                 return fail(
                     SqlState::UNDEFINED_FUNCTION,
                     format!("an argument of {function} is missing or is given twice"),

@@ -90,6 +90,9 @@ impl Binder<'_> {
             ),
             (null_treatment.is_some(), "IGNORE NULLS or RESPECT NULLS"),
         ])?;
+        if let Some(value) = self.json_call(function)? {
+            return Ok(value);
+        }
         if let Some(range) = self.range_constructor(function)? {
             return Ok(range);
         }
@@ -314,6 +317,10 @@ impl Binder<'_> {
                 )?
             }
             ("enum_range", [_, _]) => return self.enum_range(arguments),
+            ("pg_input_is_valid", _) => return self.valid_input(arguments),
+            ("jsonb_populate_record_valid", [base, document]) => {
+                self.valid_record(base, document)?
+            }
             ("pg_collation_for", [value]) => collation_name(value)?,
             ("pg_column_size", [value]) if value.ty.length() > 0 => {
                 let bytes = integer_constant(value.ty.length().into());
@@ -461,6 +468,13 @@ impl Binder<'_> {
             (None, name @ ("current_schema" | "current_role")) => {
                 self.call(name, Vec::new()).map(Some)
             }
+            // It is not reserved here, because a stored text may have a column of this name.
+            (None, "system_user")
+                if !self.is_mysql()
+                    && self.column_or_variable(std::slice::from_ref(word)).is_err() =>
+            {
+                self.call("system_user", Vec::new()).map(Some)
+            }
             (None, "default") => syntax_error("DEFAULT is not allowed in this context"),
             _ => Ok(None),
         }
@@ -536,6 +550,18 @@ impl Binder<'_> {
                 };
                 let value = self.expr(expr)?;
                 self.call("extract", vec![text_constant(&field.to_lowercase()), value])
+            }
+            Tree::IsJson {
+                expr,
+                kind,
+                unique_keys,
+                negated,
+            } => {
+                let is_unique = *unique_keys == Some(ast::JsonKeyUniqueness::WithUniqueKeys);
+                Ok(negated_if(
+                    *negated,
+                    self.json_test(expr, kind.as_ref(), is_unique)?,
+                ))
             }
             Tree::IsNormalized {
                 expr,

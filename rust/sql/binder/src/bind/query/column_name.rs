@@ -1,6 +1,7 @@
 //! The name that PostgreSQL gives a result column.
 
 use aurora_sql_syntax::overloads::marked;
+use aurora_sql_syntax::queries::at_local;
 use aurora_sql_syntax::{name_of, name_parts, type_of};
 use sqlparser::ast;
 
@@ -95,6 +96,7 @@ fn name_with(
         Tree::Position { .. } => "position".into(),
         Tree::Overlay { .. } => "overlay".into(),
         Tree::AtTimeZone { .. } => "timezone".into(),
+        _ if at_local(tree).is_some() => "timezone".into(),
         Tree::Ceil { .. } => "ceil".into(),
         Tree::Floor { .. } => "floor".into(),
         Tree::Subquery(query) => bound(query).or_else(|| first_name(&query.body))?,

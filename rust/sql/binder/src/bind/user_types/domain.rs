@@ -169,6 +169,18 @@ impl Binder<'_> {
         .with_shape(shape))
     }
 
+    /// Whether a value violates a constraint of a declared type. It is never null.
+    pub(in crate::bind) fn violation(&mut self, value: &Expr, declared: Type) -> Result<Expr> {
+        let faults = self
+            .rules(value, declared)?
+            .into_iter()
+            .map(|rule| rule.holds.negated());
+        Ok(Expr::coalesce(
+            vec![Expr::any(faults.collect()), Expr::boolean(false)],
+            Type::Bool,
+        ))
+    }
+
     /// Tests a value for a column against those constraints of its domains that the table has no check for.
     pub(in crate::bind) fn guarded_beyond_checks(
         &mut self,

@@ -25,13 +25,14 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
     }),
     aggregate("avg(T) T for numeric interval", || sum(mean)),
     aggregate(
-        "min(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval oid anyarray anyenum",
+        "min(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval oid bytea record anyarray anyenum",
         least,
     ),
     aggregate(
-        "max(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval oid anyarray anyenum",
+        "max(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval oid bytea record anyarray anyenum",
         greatest,
     ),
+    aggregate("any_value(anyelement) anyelement", || fold(|_, _| Ok(()))),
     aggregate("bool_and every(bool) bool", least),
     aggregate("bool_or(bool) bool", greatest),
     aggregate("bit_and(T) T for int2 int4 int8", || {

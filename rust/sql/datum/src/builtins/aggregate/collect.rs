@@ -22,7 +22,7 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
     }),
     aggregate("array_agg(anyarray) anyarray nulls", || gather(stack)),
     aggregate("json_agg(anyelement) json stable nulls", || {
-        gather(json_array)
+        gather(json_rows)
     }),
     aggregate("jsonb_agg(anyelement) jsonb stable nulls", || {
         gather(jsonb_array)
@@ -76,7 +76,7 @@ struct Gather {
 
 type Finish = fn(&Context, &[Datum]) -> Result<Datum>;
 
-pub(super) fn gather(finish: Finish) -> Box<dyn Accumulator> {
+pub(in crate::builtins) fn gather(finish: Finish) -> Box<dyn Accumulator> {
     Box::new(Gather {
         values: Vec::new(),
         bytes: 0,
@@ -114,7 +114,7 @@ fn stack(_: &Context, arrays: &[Datum]) -> Result<Datum> {
     Array::stack(arrays).map(Datum::from)
 }
 
-fn json_array(context: &Context, values: &[Datum]) -> Result<Datum> {
+pub(in crate::builtins) fn json_rows(context: &Context, values: &[Datum]) -> Result<Datum> {
     let mut out = String::from("[");
     for (index, value) in values.iter().enumerate() {
         if index > 0 {

@@ -12,7 +12,7 @@ use crate::builtins::random::{fill_random, random_bytes};
 use crate::builtins::strings::upper;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
-use crate::interrupt::{byte_pieces, paced};
+use crate::interrupt::paced;
 use crate::mysql::number::{to_bits, unsigned};
 use crate::types::Type;
 use crate::value::Datum;
@@ -77,16 +77,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         224 => Err(Error::unsupported("SHA2 with 224 bits")),
         _ => Ok(Datum::Null),
     }),
-    scalar("crc32(bytea) int8", |_, a| {
-        const POLYNOMIAL: u32 = 0xedb8_8320;
-        let shift = |sum: u32, _| (sum >> 1) ^ ((sum & 1) * POLYNOMIAL);
-        let add = |sum: u32, byte: &u8| (0..8).fold(sum ^ u32::from(*byte), shift);
-        let mut sum = u32::MAX;
-        for piece in byte_pieces(a[0].bytes()) {
-            sum = piece?.iter().fold(sum, add);
-        }
-        Ok(Datum::Int((!sum).into()))
-    }),
+    scalar("crc32(bytea) int8", crate::builtins::binary::crc32),
     scalar("uuid() text volatile", |_, _| {
         Ok(Datum::text(format_uuid(&next_uuid()?)))
     }),

@@ -200,7 +200,7 @@ fn size_in_bytes(written: &str) -> Result<Datum> {
     };
     let (size, context) = (written.trim(), Context::default());
     let (number, unit) = size.split_at(size.trim_end_matches(char::is_alphabetic).len());
-    let is_unit = |known: &&str| unit.is_empty() || unit.eq_ignore_ascii_case(known);
+    let is_unit = |known: &&str| matches!(unit, "" | "b" | "B") || unit.eq_ignore_ascii_case(known);
     let power = ["bytes", "kB", "MB", "GB", "TB", "PB"]
         .iter()
         .position(is_unit)

@@ -7,6 +7,7 @@
 //! | `reflection` | names and definitions of objects |
 //! | `object_names`, `addresses`, `named_addresses` | `regclass` and its relatives, and the objects that `pg_depend` names |
 //! | `properties` | the properties of relations, indexes and types |
+//! | `input` | whether a text is a value of a type |
 //! | `monitoring` | locks, counters, replicas and addresses |
 //! | `statistics` | single values about tables, databases and connections |
 //! | `views` | the functions behind the catalog's views |
@@ -30,6 +31,7 @@ mod addresses;
 mod call;
 mod cluster;
 mod cursors;
+mod input;
 mod introspection;
 mod monitoring;
 mod mysql;
@@ -63,7 +65,8 @@ pub(super) use relations::look_up;
 use super::env::{Env, internal};
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 22] = [
+const SCALARS: [&[(&str, Scalar)]; 23] = [
+    input::FUNCTIONS,
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     partitions::FUNCTIONS,
@@ -87,7 +90,8 @@ const SCALARS: [&[(&str, Scalar)]; 22] = [
     monitoring::FUNCTIONS,
     topology::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 13] = [
+const SETS: [&[(&str, Set)]; 14] = [
+    input::SETS,
     access::SETS,
     statistics::SETS,
     addresses::SETS,

@@ -30,7 +30,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = conversions!(
     "regdictionary" RegDictionary
 );
 
-fn or_null(found: Result<Datum>) -> Result<Datum> {
+pub(super) fn or_null(found: Result<Datum>) -> Result<Datum> {
     match found.as_ref().map_err(Error::state) {
         Err(
             SqlState::UNDEFINED_TABLE

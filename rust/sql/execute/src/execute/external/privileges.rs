@@ -19,6 +19,10 @@ use crate::execute::host::Timed;
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("current_user current_role user() name stable", |env, _| Ok(Datum::text(env.run.settings.identity.current_user()))),
+    ("system_user() text stable", |env, _| {
+        let identity = &env.run.settings.identity;
+        Ok(identity.authentication.map_or(Datum::Null, |method| Datum::text(format!("{method}:{}", identity.login.name))))
+    }),
     ("session_user getpgusername() name stable", |env, _| Ok(Datum::text(env.run.settings.identity.session_user()))),
     ("has_table_privilege(T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Table, a)),
     ("has_table_privilege(name, T, text) bool stable for text oid", |env, a| has_privilege(env, Securable::Table, a)),

@@ -122,7 +122,8 @@ pub(super) fn parts_of(name: &str) -> Result<Vec<String>> {
         .ok_or_else(invalid)
 }
 
-pub(super) fn type_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
+/// The type that a name stands for, unless it is that of a relation's rows.
+pub(super) fn written_type(env: &mut Env<'_, '_>, name: &str) -> Result<(Type, Modifier)> {
     let (objects, path) = (env.objects()?, &env.run.settings.path);
     let named = |parts: &[String]| -> Result<_> {
         Ok(objects
@@ -137,6 +138,10 @@ pub(super) fn type_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
         }
         (found, _) => Ok(found),
     };
+    parse_type(name).and_then(|written| type_of(&written, &defined))
+}
+
+pub(super) fn type_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
     let element = name.trim_end_matches("[]");
     let parts = parts_of(element);
     // Other statements take `aclitem` for `text`.
@@ -146,7 +151,7 @@ pub(super) fn type_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
     {
         return Ok(oid);
     }
-    let error = match parse_type(name).and_then(|written| type_of(&written, &defined)) {
+    let error = match written_type(env, name) {
         Ok((ty, _)) => return Ok(ty.oid()),
         Err(error) => error,
     };

@@ -1,6 +1,6 @@
 //! Decides which expressions a table's definition can have, and translates them.
 
-use aurora_datum::{Body, Error, Result, SqlState, Type, Volatility};
+use aurora_datum::{Body, Dependence, Error, Result, SqlState, Type, Volatility};
 use aurora_engine::{IndexOn, TableSpec};
 use aurora_scan::expr::{ColumnName, Expr as Stored};
 use aurora_sql_catalog::{Object, Objects, SqlColumn};
@@ -36,7 +36,7 @@ pub(super) fn reads_label(part: &Expr) -> bool {
 }
 
 /// Whether it reads a literal, or writes a float or a `bytea` as text. PostgreSQL counts those as immutable although
-/// settings affect them. A stored call writes them in the default styles.
+/// settings affect them. A stored call writes them in the default styles. SQL/JSON has such functions too.
 fn counts_as_immutable(part: &Expr) -> bool {
     let is_written = |of: &Expr| {
         part.ty.is_string() && matches!(of.ty, Type::Float4 | Type::Float8 | Type::Bytea)
@@ -44,7 +44,10 @@ fn counts_as_immutable(part: &Expr) -> bool {
     part.own_volatility() == Volatility::Immutable
         || match &part.kind {
             ExprKind::Cast(of) => of.ty == Type::Unknown || is_written(of),
-            ExprKind::Call(function, of) => function.name == "||" && of.iter().any(is_written),
+            ExprKind::Call(function, of) => {
+                function.name == "||" && of.iter().any(is_written)
+                    || function.name.ends_with(Dependence::Styled.suffix())
+            }
             _ => false,
         }
 }
@@ -134,7 +137,7 @@ impl Ddl<'_> {
 
     /// Raises the feature level if an earlier release would compute a stored expression differently.
     fn allow_stored(&self, stored: &Stored) -> Result<()> {
-        match aurora_sql_plan::stored::has_collated_call(stored) {
+        match aurora_sql_plan::stored::needs_level_17(stored) {
             true => self.allow_format_17(),
             false => Ok(()),
         }

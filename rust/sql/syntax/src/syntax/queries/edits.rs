@@ -60,6 +60,7 @@ pub(in crate::syntax) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpa
         let Token::Word(found) = &token.token else {
             continue;
         };
+        edits.json_call(at);
         match found.keyword {
             K::UPDATE => is_update = true,
             K::IS => edits.cast_of_row(at),

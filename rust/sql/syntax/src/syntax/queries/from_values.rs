@@ -25,7 +25,22 @@ pub(super) const VALUE_KEYWORDS: &[&str] = &[
 ];
 /// These look like calls, but name no function.
 const CONSTRUCTS: &[&str] = &[
-    "cast", "coalesce", "extract", "greatest", "least", "nullif", "position", "trim",
+    "cast",
+    "coalesce",
+    "extract",
+    "greatest",
+    "json",
+    "json_array",
+    "json_exists",
+    "json_object",
+    "json_query",
+    "json_scalar",
+    "json_serialize",
+    "json_value",
+    "least",
+    "nullif",
+    "position",
+    "trim",
 ];
 
 /// Whether a call with this name is an expression of SQL's own syntax.

@@ -11,12 +11,15 @@
 //! | `from_values` | expressions as tables, and column definitions within ROWS FROM |
 //! | `operands` | the forms that hooks of the dialect read |
 //! | `returning` | the names of the old and the new row |
+//! | `json`, `json_parser` | the functions of SQL/JSON |
 //! | `traversal` | SEARCH and CYCLE |
 
 mod changes;
 mod clauses;
 mod edits;
 mod from_values;
+mod json;
+mod json_parser;
 pub(super) mod operands;
 mod returning;
 mod traversal;
@@ -26,6 +29,8 @@ use sqlparser::tokenizer::Token;
 
 pub(super) use edits::respell;
 pub use from_values::{column_definitions, is_value_construct};
+pub use json::{JsonBehavior, JsonClauses, JsonFormat, JsonInput, JsonKind, JsonOutput};
+pub use operands::at_local;
 pub use returning::Returning;
 pub use traversal::{Cycle, Search, Traversal};
 

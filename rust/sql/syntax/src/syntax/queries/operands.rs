@@ -7,7 +7,9 @@ use sqlparser::tokenizer::Token;
 
 use super::GROUPING_SETS;
 use super::edits::keyword_of;
+use super::json_parser::json_operand;
 use crate::syntax::calls::is_symbol;
+use crate::syntax::names::RESERVED;
 use crate::syntax::tokens::nesting;
 
 type Parsed = Result<Expr, ParserError>;
@@ -67,6 +69,13 @@ fn prefixed(parser: &mut Parser<'_>, precedence: u8) -> Parsed {
     Ok(Expr::Prefixed { prefix, value })
 }
 
+/// Before a colon, the parser would take the name of a type for the start of a literal, as in `JSON_OBJECT(date: total)`.
+fn is_column_name(token: &Token) -> bool {
+    matches!(token, Token::Word(word) if !RESERVED.iter()
+        .chain(&["current_schema"])
+        .any(|of| of.eq_ignore_ascii_case(&word.value)))
+}
+
 /// Reads an operand, if one of these forms comes next. `between` is the precedence of BETWEEN.
 pub(in crate::syntax) fn operand(parser: &mut Parser<'_>, between: u8) -> Option<Parsed> {
     let is_open = |distance| *token(parser, distance) == Token::LParen;
@@ -101,8 +110,38 @@ pub(in crate::syntax) fn operand(parser: &mut Parser<'_>, between: u8) -> Option
             parser.parse_identifier().map(Expr::Identifier)
         }
         K::EXISTS | K::TRIM if !is_open(1) => parser.parse_identifier().map(Expr::Identifier),
-        _ => return None,
+        _ if *token(parser, 1) == Token::Colon && is_column_name(token(parser, 0)) => {
+            parser.parse_identifier().map(Expr::Identifier)
+        }
+        _ => return json_operand(parser),
     })
+}
+
+pub(in crate::syntax) fn sees_at_local(parser: &Parser<'_>) -> bool {
+    (keyword(parser, 0), keyword(parser, 1)) == (K::AT, K::LOCAL)
+}
+
+/// Reads `AT LOCAL` as an operator `AT` before the name `LOCAL`.
+pub(in crate::syntax) fn local_time(parser: &mut Parser<'_>, left: &Expr) -> Expr {
+    parser.advance_token();
+    parser.advance_token();
+    Expr::BinaryOp {
+        left: Box::new(left.clone()),
+        op: BinaryOperator::Custom("AT".to_owned()),
+        right: Box::new(Expr::Identifier(Ident::new("LOCAL"))),
+    }
+}
+
+/// What stands before `AT LOCAL`, if an expression has that form.
+pub fn at_local(tree: &Expr) -> Option<&Expr> {
+    match tree {
+        Expr::BinaryOp {
+            left,
+            op: BinaryOperator::Custom(word),
+            ..
+        } if word == "AT" => Some(left),
+        _ => None,
+    }
 }
 
 /// The operator that comes next, and the number of its tokens, unless the parser accepts it before ANY.

@@ -279,6 +279,13 @@ impl Printer<'_> {
             let keys = Doc::list(keys.collect::<Option<Vec<_>>>()?);
             doc.push(doc![") WITHIN GROUP (ORDER BY ", keys]);
         }
+        doc.push(self.end_of_call(call)?);
+        Some(Operand::new(doc, ty, Form::Call))
+    }
+
+    /// The closing parenthesis, FILTER and OVER.
+    pub(super) fn end_of_call(&mut self, call: &ast::Function) -> Option<Doc> {
+        let mut doc = Doc::default();
         if let Some(filter) = &call.filter {
             doc.push(doc![") FILTER (WHERE ", self.expr_as(filter, Type::Bool)?]);
         }
@@ -290,7 +297,7 @@ impl Printer<'_> {
             Some(ast::WindowType::WindowSpec(spec)) => doc.push(doc![" OVER ", self.window(spec)?]),
             None => {}
         }
-        Some(Operand::new(doc, ty, Form::Call))
+        Some(doc)
     }
 
     fn construct(&mut self, name: &str, trees: Vec<&Tree>, ty: Type) -> Option<Operand> {

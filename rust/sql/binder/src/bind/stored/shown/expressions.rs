@@ -4,7 +4,7 @@ use aurora_datum::custom::BIT;
 use aurora_datum::{Modifier, Type, common_type, comparison_type, quoted, resolve_operator};
 use aurora_sql_catalog::PG_CATALOG;
 use aurora_sql_syntax::overloads::{prefix_symbol, symbol_of, written_fields};
-use aurora_sql_syntax::queries::after_prefix;
+use aurora_sql_syntax::queries::{JsonClauses, after_prefix, at_local};
 use aurora_sql_syntax::{name_of, name_parts, recurse, type_of};
 use sqlparser::ast::{self, BinaryOperator as Binary, Expr as Tree, UnaryOperator as Unary};
 
@@ -120,6 +120,15 @@ impl Printer<'_> {
         if let Some(digits) = literal_number(tree) {
             return Some(self.constant(Some(&digits), number(&digits).ok()?.ty));
         }
+        if let Some(moment) = at_local(tree) {
+            let moment = self.arguments_for("timezone", [moment])?.pop()?;
+            let doc = doc![self.within(moment, Parent::Other), " AT LOCAL"];
+            return Some(Operand::new(
+                doc.enclosed(),
+                self.facts.type_of(tree)?,
+                Form::Call,
+            ));
+        }
         Some(match tree {
             Tree::Identifier(name) if self.facts.name(name).is_none() => Operand::new(
                 name.value.to_ascii_uppercase(),
@@ -225,7 +234,12 @@ impl Printer<'_> {
                 let doc = doc![self.within(value, Parent::Other), " COLLATE ", name];
                 Operand::new(self.grouped(doc), ty, Form::Open)
             }
-            Tree::Function(function) => self.function(tree, function)?,
+            Tree::Function(function) => match JsonClauses::of_call(function).ok()? {
+                Some((kind, clauses)) => {
+                    self.json_call(kind, &clauses, function, self.facts.type_of(tree)?)?
+                }
+                None => self.function(tree, function)?,
+            },
             Tree::Subquery(query) => {
                 Operand::new(self.subquery(query)?, self.facts.type_of(tree)?, Form::Test)
             }
@@ -247,6 +261,16 @@ impl Printer<'_> {
             Tree::IsNotFalse(value) => self.test(value, Type::Bool, "NOT FALSE"),
             Tree::IsUnknown(value) => self.test(value, Type::Bool, "UNKNOWN"),
             Tree::IsNotUnknown(value) => self.test(value, Type::Bool, "NOT UNKNOWN"),
+            Tree::IsJson {
+                expr,
+                kind,
+                unique_keys,
+                negated,
+            } => {
+                let is_unique = *unique_keys == Some(ast::JsonKeyUniqueness::WithUniqueKeys);
+                let test = self.json_test(expr, kind.as_ref(), is_unique)?;
+                Some(self.negated_if(*negated, test))
+            }
             Tree::IsDistinctFrom(left, right) => self.distinct(left, right, false),
             Tree::IsNotDistinctFrom(left, right) => self.distinct(left, right, true),
             Tree::Between {
@@ -348,14 +372,19 @@ impl Printer<'_> {
         })
     }
 
-    /// The length or the precision in a written type.
-    fn cast_modifier(&self, data_type: &ast::DataType) -> Option<Modifier> {
+    /// The type that a written one stands for, unless it is that of a relation's rows.
+    pub(super) fn declared(&self, data_type: &ast::DataType) -> Option<(Type, Modifier)> {
         let (objects, path) = (&self.directory.objects, &self.directory.settings.path);
         let defined = |parts: &[String]| {
             let object = objects.find_type(path, parts)?;
             Ok(object.and_then(|of| of.type_called(parts)))
         };
-        Some(type_of(data_type, &defined).ok()?.1).filter(|of| *of != Modifier::None)
+        type_of(data_type, &defined).ok()
+    }
+
+    /// The length or the precision in a written type.
+    fn cast_modifier(&self, data_type: &ast::DataType) -> Option<Modifier> {
+        Some(self.declared(data_type)?.1).filter(|of| *of != Modifier::None)
     }
 
     fn written_cast(&self, value: Operand, ty: Type, data_type: &ast::DataType) -> Operand {

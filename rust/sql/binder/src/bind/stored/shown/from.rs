@@ -3,7 +3,7 @@
 //! As in PostgreSQL, an item gets a name that no query around it has: a second `t` becomes `t_1`. So no name hides another.
 
 use aurora_datum::{Type, quoted};
-use aurora_sql_syntax::queries::is_value_construct;
+use aurora_sql_syntax::queries::{JsonClauses, is_value_construct};
 use aurora_sql_syntax::{name_of, name_parts, recurse};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned, TableFactor};
 use sqlparser::tokenizer::Span;
@@ -62,6 +62,7 @@ fn own_name(factor: &TableFactor) -> Option<String> {
             name_parts(name).ok()?.pop()
         }
         (_, TableFactor::UNNEST { .. }) => Some("unnest".to_owned()),
+        (_, TableFactor::Derived { .. }) => Some("unnamed_subquery".to_owned()),
         _ => None,
     }
 }
@@ -292,10 +293,18 @@ impl Printer<'_> {
             TableFactor::NestedJoin {
                 table_with_joins, ..
             } => self.joins(table_with_joins, true)?.doc,
-            _ => {
-                lists_columns = true;
-                self.function_source(factor)?
-            }
+            _ => match JsonClauses::of_table(factor).ok()? {
+                Some((clauses, _)) => {
+                    has_alias = alias.is_some() || shown != "json_table";
+                    let (table, reads) = self.reading(|printer| printer.json_table(&clauses))?;
+                    let is_lateral = reads || matches!(factor, TableFactor::Function { .. });
+                    doc![if is_lateral { "LATERAL " } else { "" }, table]
+                }
+                None => {
+                    lists_columns = true;
+                    self.function_source(factor)?
+                }
+            },
         };
         if has_alias {
             doc.push(doc![" ", quoted(&shown)]);

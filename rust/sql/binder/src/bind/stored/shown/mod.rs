@@ -13,6 +13,7 @@
 //! | `operand` | constants, casts and parentheses |
 //! | `expressions` | operators and the other forms of expressions |
 //! | `calls` | calls of functions, and windows |
+//! | `json` | the functions of SQL/JSON |
 //! | `from` | the items of FROM, and their names |
 //! | `queries` | the other clauses, and set operations |
 //! | `changes` | INSERT, UPDATE and DELETE |
@@ -25,6 +26,7 @@ mod changes;
 mod expressions;
 mod facts;
 mod from;
+mod json;
 mod operand;
 mod queries;
 
