@@ -82,6 +82,7 @@ nav:
           - reference/sql/locks.md
           - reference/sql/roles.md
           - reference/sql/routines.md
+          - reference/sql/json.md
           - reference/sql/search.md
           - reference/sql/settings.md
           - reference/sql/monitoring.md
