@@ -136,6 +136,30 @@ def test_extensions_move_in_both_directions(twins, move):
     assert dump_of(twins, move(ours, "theirs")) == dump_of(twins, theirs)
 
 
+def test_paths_integer_sets_and_pivots_move_in_both_directions(twins, move):
+    script = """
+        ALTER SCHEMA public OWNER TO admin; CREATE SCHEMA ext; SET search_path = public, ext;
+        CREATE VIEW built_in AS SELECT '{1,NULL}'::int[] @> '{1}' AS holds;
+        CREATE EXTENSION ltree SCHEMA ext; CREATE EXTENSION intarray;
+        CREATE EXTENSION tablefunc SCHEMA ext; CREATE EXTENSION fuzzystrmatch;
+        CREATE TABLE t (path ltree PRIMARY KEY CHECK (path ~ 'a.*'), tags int[] CHECK (NOT tags && '{13}'),
+            pair tablefunc_crosstab_2, sound text GENERATED ALWAYS AS (soundex(path::text)) STORED);
+        CREATE INDEX ON t USING gist (path); CREATE INDEX ON t USING gist (tags);
+        CREATE INDEX ON t USING gin (tags gin__int_ops) WHERE tags @@ '1|2';
+        CREATE VIEW v AS SELECT ARRAY[path] ?@> 'a.b.c' AS up, # tags AS count, tags - 1 AS rest, x.*
+            FROM t, crosstab('SELECT 1, 2, 3') AS x (a int, b int) WHERE path @ 'b' AND tags @> '{1}';
+        INSERT INTO t VALUES ('a.b', '{1,2}', '(a,b,c)');
+    """
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", script)
+    restored = move(theirs, "ours")
+    assert dump_of(twins, restored) == dump_of(twins, ours)
+    assert dump_of(twins, move(ours, "theirs")) == dump_of(twins, theirs)
+    query = "SELECT up::text, count, rest, b, holds FROM v, built_in"
+    assert twins.query(restored, query) == twins.query(theirs, query)
+
+
 def test_a_restored_dump_compares_citext_without_case(twins, move):
     script = """
         CREATE EXTENSION citext; CREATE EXTENSION hstore;

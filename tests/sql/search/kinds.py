@@ -102,6 +102,61 @@ def hstore(random: Random, most: int = 4) -> str:
     return f"hstore(ARRAY[{items}]::text[])"
 
 
+def label_path(random: Random) -> str:
+    return ".".join(word(random) or "a-b" for _ in range(random.randrange(4)))
+
+
+def ltree(random: Random) -> str:
+    return f"'{label_path(random)}'::ltree"
+
+
+def ltree_array(random: Random) -> str:
+    return f"ARRAY[{', '.join(ltree(random) for _ in range(random.randrange(3)))}]::ltree[]"
+
+
+def label_pattern(random: Random) -> str:
+    return (word(random) or "A") + random.choice(["", "", "", "", "*", "@", "%"])
+
+
+def lquery(random: Random) -> str:
+    def level() -> str:
+        one, other = label_pattern(random), label_pattern(random)
+        return random.choice(["*", one, one, f"{one}|{other}", f"!{one}"]) + random.choice(["", "", "", "{,1}", "{1,}"])
+
+    return f"'{'.'.join(level() for _ in range(random.randint(1, 3)))}'::lquery"
+
+
+def formula(random: Random, depth: int, operand: Callable[[Random], str]) -> str:
+    form = random.choice(["&", "|", "!", ""]) if depth else ""
+    left = formula(random, depth - 1, operand) if form in ("&", "|") else ""
+    return f"({left} {form} {formula(random, depth - 1, operand)})" if form else operand(random)
+
+
+def ltree_condition(*operators: str) -> Callable[[Random], str]:
+    def condition(random: Random) -> str:
+        operator, other = random.choice(
+            [
+                (random.choice(operators), ltree(random)),
+                (random.choice(["<@", "@>"]), random.choice([ltree, ltree, ltree_array])(random)),
+                ("~", lquery(random)),
+                ("?", f"ARRAY[{lquery(random)}, {lquery(random)}]"),
+                ("@", f"'{formula(random, 2, label_pattern)}'::ltxtquery"),
+            ]
+        )
+        return f" {operator} ".join(random.sample(["v", other], 2))
+
+    return condition
+
+
+def integer_array(random: Random) -> str:
+    return f"ARRAY{[random.randint(-1, 4) for _ in range(random.randrange(4))]}::int[]"
+
+
+def integer_condition(random: Random) -> str:
+    query = f"'{formula(random, 3, lambda random: str(random.randint(-1, 4)))}'::query_int"
+    return random.choice([array_condition(integer_array)(random), f"v @@ {query}", f"{query} ~~ v"])
+
+
 def comparison(random: Random) -> str:
     operator = random.choice(["=", "<", "<=", ">", ">="])
     return random.choice(
@@ -213,6 +268,9 @@ KINDS = {
         lambda random: random.choice([existence(random), f"v @> {hstore(random, 2)}"]),
         ("hstore",),
     ),
+    "ltree": Kind("ltree", ["gist (v)"], ltree, ltree_condition("=", "<", "<=", ">", ">="), ("ltree",)),
+    "ltree array": Kind("ltree[]", ["gist (v)"], ltree_array, ltree_condition("<@", "@>"), ("ltree",)),
+    "intarray": Kind("int[]", ["gist (v)", "gin (v gin__int_ops)"], integer_array, integer_condition, ("intarray",)),
     "tsvector": Kind("tsvector", [*GIN, "gist (v)"], tsvector, text_match),
     "tsquery": Kind(
         "tsquery",

@@ -8,9 +8,9 @@ use crate::types::Type;
 
 /// An extension that can be installed.
 pub struct Extension {
-    /// Its name. If it has types, the first has the same name.
+    /// Its name.
     pub name: &'static str,
-    /// The version that comes with PostgreSQL 15.
+    /// The version that comes with PostgreSQL.
     pub version: &'static str,
     /// The comment that PostgreSQL gives it, and that dumps repeat.
     pub comment: &'static str,
@@ -37,8 +37,25 @@ impl Extension {
     /// The name of the extension that shows the statistics of statements.
     pub const STATEMENTS: &str = "pg_stat_statements";
 
-    /// The extensions that have operators but no type.
-    pub const WITHOUT_TYPE: [&str; 2] = [Extension::TRIGRAMS, Extension::DISTANCES];
+    /// The name of the extension for arrays of integers. Three of its operators take the place of built-in ones.
+    pub const INTARRAY: &str = "intarray";
+
+    /// The name of the extension with `crosstab`.
+    pub const TABLEFUNC: &str = "tablefunc";
+
+    /// The composite types of that extension, for two, three and four categories.
+    pub const CROSSTAB_TYPES: [&str; 3] = [
+        "tablefunc_crosstab_2",
+        "tablefunc_crosstab_3",
+        "tablefunc_crosstab_4",
+    ];
+
+    /// The extensions that have operators for built-in types.
+    pub const ON_BUILT_IN_TYPES: [&str; 3] = [
+        Extension::TRIGRAMS,
+        Extension::DISTANCES,
+        Extension::INTARRAY,
+    ];
 
     /// All, by name.
     #[rustfmt::skip]
@@ -47,11 +64,15 @@ impl Extension {
         extension("btree_gin", "1.3", "support for indexing common datatypes in GIN"),
         extension("btree_gist", "1.7", "support for indexing common datatypes in GiST"),
         extension("citext", "1.6", "data type for case-insensitive character strings"),
+        extension("fuzzystrmatch", "1.2", "determine similarities and distance between strings"),
         extension("hstore", "1.8", "data type for storing sets of (key, value) pairs"),
+        extension(Extension::INTARRAY, "1.5", "functions, operators, and index support for 1-D arrays of integers"),
+        extension("ltree", "1.3", "data type for hierarchical tree-like structures"),
         extension(Extension::STATEMENTS, "1.10", "track planning and execution statistics of all SQL statements executed"),
         extension("pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"),
         extension("pgcrypto", "1.3", "cryptographic functions"),
         Extension::PLPGSQL,
+        extension(Extension::TABLEFUNC, "1.0", "functions that manipulate whole tables, including crosstab"),
         extension("unaccent", "1.1", "text search dictionary that removes accents"),
         extension("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"),
         extension("vector", "0.8.1", "vector data type and ivfflat and hnsw access methods"),
@@ -74,11 +95,20 @@ impl Extension {
 
     /// The name of the extension that has functions of this name.
     pub fn with_function(name: &str) -> Option<&'static str> {
-        overloads(name).iter().find_map(|of| of.extension)
+        of_query_function(name).or_else(|| overloads(name).iter().find_map(|of| of.extension))
     }
 
     /// The name of the extension without which there is no function of this name.
     pub fn needed_for(name: &str) -> Option<&'static str> {
-        overloads(name).iter().map(|of| of.extension).min()?
+        of_query_function(name).or_else(|| overloads(name).iter().map(|of| of.extension).min()?)
     }
+}
+
+/// The extension of a function that runs a query. The executor declares those, so this crate knows only their names.
+fn of_query_function(name: &str) -> Option<&'static str> {
+    matches!(
+        name,
+        "connectby" | "crosstab" | "crosstab2" | "crosstab3" | "crosstab4"
+    )
+    .then_some(Extension::TABLEFUNC)
 }

@@ -412,11 +412,8 @@ fn exact(name: &str) -> Type {
     if let Some(ty) = COMMON.get(name) {
         return *ty;
     }
-    let ty = name.strip_suffix("[]").map_or_else(
-        || Type::named_anywhere(name),
-        |element| Type::named_anywhere(element)?.array(),
-    );
-    ty.unwrap_or_else(|| panic!("a signature names the unknown type {name}"))
+    Type::named_anywhere(name)
+        .unwrap_or_else(|| panic!("a signature names the unknown type {name}"))
 }
 
 fn declared(name: &str) -> Declared {

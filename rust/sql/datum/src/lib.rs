@@ -104,7 +104,7 @@ pub use numeric::Numeric;
 pub use pattern::ASCII_PATTERN;
 pub use resolve::{
     Binding, Resolved, choose_overload, no_overload, overload_hint, resolve_among,
-    resolve_function, resolve_operator,
+    resolve_function, resolve_operator, resolve_with_intarray,
 };
 pub use seeded::SeededRandom;
 pub use sql_mode::SqlMode;

@@ -70,7 +70,7 @@ pub fn resolve_among(
     name: &str,
     arguments: &[Type],
 ) -> Result<Resolved> {
-    let candidates = candidates(overloads, arguments);
+    let candidates = candidates(overloads, arguments, false);
     let function = match exact(&candidates, arguments) {
         Some(function) => function,
         None => best(candidates, arguments).map_err(|state| {
@@ -88,10 +88,22 @@ pub fn resolve_among(
     instantiate(&overloads[function.position], arguments)
 }
 
-/// Resolves an operator. A prefix operator has one argument.
+/// Resolves an operator. A prefix operator has one argument. Those of `intarray` apply only where no other does.
 pub fn resolve_operator(symbol: &str, arguments: &[Type]) -> Result<Resolved> {
+    choose_operator(symbol, arguments, false).or_else(|error| match error.state() {
+        SqlState::UNDEFINED_FUNCTION => resolve_with_intarray(symbol, arguments).map_err(|_| error),
+        _ => Err(error),
+    })
+}
+
+/// Resolves an operator where the search reaches `intarray`, whose operators then compete with the built-in ones.
+pub fn resolve_with_intarray(symbol: &str, arguments: &[Type]) -> Result<Resolved> {
+    choose_operator(symbol, arguments, true)
+}
+
+fn choose_operator(symbol: &str, arguments: &[Type], with_intarray: bool) -> Result<Resolved> {
     let overloads = overloads(symbol);
-    let candidates = candidates(overloads, arguments);
+    let candidates = candidates(overloads, arguments, with_intarray);
     let alike = match *arguments {
         [Type::Unknown, ty] | [ty, Type::Unknown] => &[ty, ty],
         _ => arguments,
@@ -132,11 +144,16 @@ fn fault_of(state: SqlState) -> &'static str {
 }
 
 /// An extension's overload of a standard name needs an argument of its type. So it changes no call in a database that
-/// lacks the extension. For one that has no type, the binder checks that it is installed.
-fn candidates<'a>(overloads: &'a [Function], arguments: &[Type]) -> Vec<Candidate<'a>> {
+/// lacks the extension. If it needs none, the binder checks that the extension is installed.
+fn candidates<'a>(
+    overloads: &'a [Function],
+    arguments: &[Type],
+    with_intarray: bool,
+) -> Vec<Candidate<'a>> {
     let is_standard = overloads.iter().any(|of| of.extension.is_none());
     let applies = |extension| {
         !is_standard
+            || extension == Extension::INTARRAY && with_intarray
             || extension == Extension::DISTANCES && arguments.iter().any(|ty| *ty != Type::Unknown)
             || extension == Extension::TRIGRAMS
                 && arguments

@@ -229,7 +229,9 @@ impl Connection<'_> {
             Request::Bind(bind) => self.bind(&bind)?,
             Request::Describe(describe) if is_statement(describe.target_type)? => {
                 let statement = self.session.statement(name_of(&describe.name))?;
-                self.peer.out().parameters(&statement.parameters);
+                self.peer
+                    .out()
+                    .parameters(&statement.described_parameters());
                 self.peer.out().columns(statement.columns.as_deref(), &[]);
             }
             Request::Describe(describe) => {

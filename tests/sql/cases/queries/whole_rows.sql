@@ -1,69 +1,143 @@
--- A relation's name as a value, and its columns as a list.
-CREATE TABLE points (x int, y int);
+-- The whole row of a table keeps its fields and its type wherever it goes.
+CREATE TABLE t (id int PRIMARY KEY, name varchar(9));
 = CREATE TABLE
-INSERT INTO points VALUES (3, 4);
+CREATE TABLE u (id int PRIMARY KEY, day date);
+= CREATE TABLE
+INSERT INTO t VALUES (1, 'a'), (2, NULL);
+= INSERT 0 2
+INSERT INTO u VALUES (1, '2024-02-29');
 = INSERT 0 1
-
-SELECT ROW(p.*, 5), (0, p.*), ROW((p.*)), ROW(p) FROM points p;
-: row record | row record | row record | row record
-| (3,4,5) | (0,3,4) | (3,4) | ("(3,4)")
-SELECT ROW(p.*) = ROW(3, 4), (p.*, 1) < (3, 4, 2), to_json(ROW(p.*)) FROM points p;
-: ?column? boolean | ?column? boolean | to_json json
-| t | t | {"f1":3,"f2":4}
-SELECT (p.*) FROM points p;
-: x integer | y integer
-| 3 | 4
-SELECT v.* FROM points p, LATERAL (VALUES (p.*, 0), (p.*, 1)) AS v;
-: column1 integer | column2 integer | column3 integer
-| 3 | 4 | 0
-| 3 | 4 | 1
-SELECT ROW(q.*) FROM points p LEFT JOIN points q ON false;
-: row record
-| (,)
-SELECT to_json(p.*), count(p.*) OVER () FROM points p;
-: to_json json | count bigint
-| {"x":3,"y":4} | 1
-UPDATE points SET (x, y) = ROW(v.*) FROM (VALUES (5, 12)) AS v RETURNING x, y;
-: x integer | y integer
-| 5 | 12
-= UPDATE 1
-
--- The row of a table keeps the table's column names.
-SELECT to_json(p), (p).a FROM points AS p (a);
-: to_json json | a integer
-| {"x":5,"y":12} | 5
-SELECT to_json(s) FROM (SELECT * FROM points) AS s (a);
-: to_json json
-| {"a":5,"y":12}
-
--- In a view it follows the table, whereas a list of columns is fixed.
-CREATE VIEW shown AS SELECT to_json(p) AS whole, p::text AS plain, ROW(p.*)::text AS listed, (p).x FROM points p;
-= CREATE VIEW
-CREATE VIEW nested AS SELECT (s.p).x, to_jsonb(s.p) AS whole FROM (SELECT p FROM points p) AS s;
-= CREATE VIEW
-CREATE VIEW copied AS SELECT to_json(s) FROM (SELECT * FROM points) AS s;
-= CREATE VIEW
-CREATE VIEW optional AS SELECT to_json(p) FROM (VALUES (5), (6)) AS v (n) LEFT JOIN points p ON p.x = n;
-= CREATE VIEW
-ALTER TABLE points RENAME x TO across;
-= ALTER TABLE
-ALTER TABLE points ADD x text DEFAULT 'new';
-= ALTER TABLE
-SELECT whole::text, plain, listed, x FROM shown;
-: whole text | plain text | listed text | x integer
-| {"across":5,"y":12,"x":"new"} | (5,12,new) | (5,12) | 5
-SELECT * FROM nested;
-: x integer | whole jsonb
-| 5 | {"x": "new", "y": 12, "across": 5}
-SELECT * FROM copied;
-: to_json json
-| {"x":5,"y":12}
-SELECT * FROM optional;
-: to_json json
-| {"across":5,"y":12,"x":"new"}
+CREATE FUNCTION label(t) RETURNS text LANGUAGE sql AS $$ SELECT 't' || $1.id $$;
+= CREATE FUNCTION
+CREATE FUNCTION label(u) RETURNS text LANGUAGE sql AS $$ SELECT 'u' || $1.id $$;
+= CREATE FUNCTION
+SELECT t, pg_typeof(t) FROM t;
+: t t | pg_typeof regtype
+| (1,a) | t
+| (2,) | t
+WITH q AS (SELECT t AS h FROM t) SELECT (q.h).id, h, pg_typeof(h), label(h), h IS NOT NULL FROM q;
+: id integer | h t | pg_typeof regtype | label text | ?column? boolean
+| 1 | (1,a) | t | t1 | t
+| 2 | (2,) | t | t2 | f
+WITH q AS MATERIALIZED (SELECT t AS h FROM t), r (g) AS (SELECT h FROM q) SELECT (g).* FROM r WHERE (g).id = 1;
+: id integer | name character varying
+| 1 | a
+WITH q AS (SELECT t AS h FROM t) SELECT (h).missing FROM q;
+! 42703
+SELECT (h).name, (g).day, g IS NULL FROM (SELECT t AS h, u AS g FROM t LEFT JOIN u USING (id) OFFSET 0) s;
+: name character varying | day date | ?column? boolean
+| a | 2024-02-29 | f
+| NULL | NULL | t
+SELECT (SELECT t FROM t ORDER BY id LIMIT 1).name, ((SELECT u FROM u WHERE false)).day;
+: name character varying | day date
+| a | NULL
+SELECT (x.h).id FROM u, LATERAL (SELECT t AS h FROM t WHERE t.id > u.id) x;
+: id integer
+| 2
+SELECT (h).id FROM (SELECT t AS h FROM t UNION ALL SELECT t FROM t WHERE id = 1 UNION ALL SELECT NULL) s;
+: id integer
+| 1
+| 2
+| 1
 | NULL
-ALTER TABLE points DROP x;
+SELECT (h).id, n FROM (SELECT t AS h, count(*) AS n FROM t GROUP BY t) s;
+: id integer | n bigint
+| 2 | 1
+| 1 | 1
+SELECT (h).id FROM (SELECT DISTINCT t AS h FROM t) s;
+: id integer
+| 2
+| 1
+SELECT (h).id FROM t, LATERAL (VALUES (t)) v (h);
+: id integer
+| 1
+| 2
+WITH RECURSIVE r AS (SELECT t AS h FROM t WHERE id = 1 UNION ALL SELECT t FROM t, r WHERE t.id = (r.h).id + 1) SELECT (h).* FROM r;
+: id integer | name character varying
+| 1 | a
+| 2 | NULL
+WITH RECURSIVE r AS (SELECT t AS h FROM t UNION ALL SELECT u FROM u, r WHERE false) SELECT (h).id FROM r;
+! 42846
+WITH changed AS (UPDATE t SET name = name WHERE id = 1 RETURNING t AS h) SELECT (h).name FROM changed;
+: name character varying
+| a
+
+-- Through expressions, aggregates, windows and arrays.
+SELECT (coalesce(a, b)).id, (CASE WHEN a.id = 1 THEN a ELSE b END).name FROM t a RIGHT JOIN t b ON a.id = b.id - 1;
+: id integer | name character varying
+| 1 | a
+| 1 | a
+SELECT (array_agg(t ORDER BY id DESC))[1].id, array_agg(t ORDER BY id) FROM t;
+: id integer | array_agg t[]
+| 2 | {"(1,a)","(2,)"}
+SELECT (lag(t) OVER (ORDER BY id)).name, (first_value(t) OVER (ORDER BY id)).id FROM t;
+: name character varying | id integer
+| NULL | 1
+| a | 1
+WITH q AS (SELECT array_agg(t) AS rows FROM t) SELECT e.id, e.name FROM q, unnest(q.rows) e;
+: id integer | name character varying
+| 2 | NULL
+| 1 | a
+SELECT (unnest(ARRAY(SELECT t FROM t))).id;
+: id integer
+| 2
+| 1
+WITH q AS (SELECT s AS outer_row FROM (SELECT t AS h, 5 AS n FROM t) s) SELECT ((outer_row).h).id, (outer_row).n FROM q;
+: id integer | n integer
+| 2 | 5
+| 1 | 5
+WITH q AS (SELECT ROW(1, 'x'::text) AS r) SELECT (r).f2 FROM q;
+: f2 text
+| x
+WITH q AS (SELECT t AS h FROM t) SELECT (jsonb_populate_record(h, '{"name": "z"}')).name, to_jsonb(h) FROM q;
+: name character varying | to_jsonb jsonb
+| z | {"id": 2, "name": null}
+| z | {"id": 1, "name": "a"}
+
+-- In definitions.
+CREATE VIEW ids AS WITH q AS (SELECT t AS h FROM t) SELECT (q.h).name FROM q;
+= CREATE VIEW
+CREATE VIEW wrapped AS SELECT t AS h FROM t;
+= CREATE VIEW
+CREATE TABLE kept AS SELECT u AS h FROM u;
+= SELECT 1
+SELECT (h).id, pg_typeof(h) FROM wrapped;
+: id integer | pg_typeof regtype
+| 2 | t
+| 1 | t
+SELECT (h).day, h FROM kept;
+: day date | h u
+| 2024-02-29 | (1,2024-02-29)
+SELECT attrelid::regclass, atttypid::regtype FROM pg_attribute WHERE attrelid IN ('wrapped'::regclass, 'kept'::regclass) AND attname = 'h';
+: attrelid regclass | atttypid regtype
+| wrapped | t
+| kept | u
+CREATE VIEW unwrapped AS SELECT (h).name FROM wrapped;
+= CREATE VIEW
+ALTER TABLE t RENAME name TO title;
 = ALTER TABLE
-SELECT * FROM shown;
-: whole json | plain text | listed text | x integer
-| {"across":5,"y":12} | (5,12) | (5,12) | 5
+SELECT * FROM ids;
+: name character varying
+| NULL
+| a
+SELECT (h).title FROM wrapped;
+: title character varying
+| NULL
+| a
+SELECT * FROM unwrapped;
+: name character varying
+| NULL
+| a
+ALTER TABLE t ADD extra int DEFAULT 7;
+= ALTER TABLE
+SELECT (h).extra, h FROM wrapped;
+: extra integer | h t
+| 7 | (2,,7)
+| 7 | (1,a,7)
+DROP TABLE u;
+! 2BP01
+WITH q AS (SELECT t AS h FROM t) INSERT INTO t SELECT (h).id + 2, (h).title FROM q RETURNING t;
+: t t
+| (4,,7)
+| (3,a,7)
+= INSERT 0 2

@@ -28,6 +28,7 @@ mod json;
 mod mysql;
 mod names;
 mod needs;
+mod parameters;
 mod partitions;
 mod policies;
 mod query;
@@ -97,6 +98,7 @@ struct Binder<'a> {
     /// Whether the columns of its query become those of a view or a table.
     declares_columns: bool,
     parameters: Vec<Type>,
+    inference: parameters::Inference,
     /// Set in a statement of a routine.
     variables: Option<Arc<ParameterNames>>,
     slot_names: Vec<String>,
@@ -136,6 +138,7 @@ struct Binder<'a> {
     /// Set while the overloads of extensions in a text are looked for.
     overloads: Option<function::overloads::Overloads>,
     citext_choice: Option<function::citext::Choice>,
+    intarray_choice: function::intarray::Choice,
     /// Set while the stored form of a text is made, or a stored text gets its present names.
     rewrite: Option<Box<stored::Rewrite<'a>>>,
     /// Whether the text will be stored as a statement of an unquoted body.
@@ -157,8 +160,8 @@ struct Binder<'a> {
     passed: SlotSet,
     /// For each table that a query names: the index of its entry in `needs`, and the slots of its columns.
     scanned: Vec<(usize, Vec<Slot>)>,
-    /// The names and types of the fields of the records that select lists have put into slots.
-    records: FxHashMap<Slot, Vec<(String, Type)>>,
+    /// The fields of the records in slots, where they are known.
+    records: FxHashMap<Slot, std::rc::Rc<user_types::Layout>>,
     /// The column names of the scalar subqueries, by the address of their trees.
     subquery_names: FxHashMap<usize, String>,
     in_domain: user_types::InDomain,
@@ -207,7 +210,8 @@ pub fn bind(
     parameters: &[Type],
 ) -> Result<Statement> {
     let mut binder = Binder::of_statement(text, names, parameters);
-    let (action, columns) = binder.statement(tree)?;
+    let bound = binder.statement(tree);
+    let (action, columns) = bound.map_err(|error| binder.inference.explain(error))?;
     binder.finish(action, columns)
 }
 
@@ -459,9 +463,11 @@ impl<'a> Binder<'a> {
             true => names.objects.type_with(ty.oid()).unwrap_or(Type::Unknown),
             false => *ty,
         };
+        let parameters = Vec::from_iter(parameters.iter().map(current));
         Binder {
             is_statement: true,
-            parameters: parameters.iter().map(current).collect(),
+            inference: parameters::Inference::new(&parameters),
+            parameters,
             assumed: names.assumed.clone(),
             ..Binder::new(text, Some(names))
         }
@@ -513,6 +519,7 @@ impl<'a> Binder<'a> {
         }
         let output = |column: &Column| OutputColumn {
             origin: self.origin_of(column).cloned(),
+            ty: self.result_type(&column.expr()),
             ..column.output()
         };
         let columns = rows.columns.iter().map(output).collect();
@@ -545,6 +552,7 @@ impl<'a> Binder<'a> {
         self.drop_ruled_out_calls(&mut action);
         self.separate_batch_calls(&mut action);
         Ok(Statement {
+            inferred: self.inferred(),
             forgives,
             action,
             columns,

@@ -130,6 +130,7 @@ impl<'a> Binder<'a> {
             if self.views.is_empty()
                 && self.is_in_stored_text()
                 && let Some(ty) = parts.last().and_then(|name| Extension::type_of(name))
+                && self.recorded(parts, true).is_none()
             {
                 return Ok(Some(ty));
             }
@@ -624,6 +625,8 @@ impl<'a> Binder<'a> {
         }
         for (column, declared) in rows.columns.iter_mut().zip(&view.columns) {
             column.name.clone_from(&declared.name);
+            // The reader knows a table's fields by their present names, and not by those in the view's text.
+            column.ty = self.with_row_type(&column.expr());
             self.view_defaults
                 .extend(declared.default.clone().map(|text| (column.slot, text)));
         }

@@ -385,9 +385,13 @@ impl Binder<'_> {
 
     /// Columns like these, in new slots.
     pub(super) fn fresh_columns(&mut self, columns: &[Column]) -> Vec<Column> {
-        let fresh = |column: &Column| Column {
-            slot: self.new_slot(&column.name),
-            ..column.clone()
+        let fresh = |column: &Column| {
+            let slot = self.new_slot(&column.name);
+            self.note_records(slot, column.ty, &[column.expr()]);
+            Column {
+                slot,
+                ..column.clone()
+            }
         };
         columns.iter().map(fresh).collect()
     }

@@ -20,8 +20,16 @@ impl Objects {
         self.extensions(database).find(|of| of.name.name == name)
     }
 
-    /// The stored views and functions that belong to an extension. They are known by their names in its schema.
+    /// The stored views, functions and types that belong to an extension. They are known by their names in its schema.
     pub fn extension_members(&self, extension: &Object) -> Vec<Arc<Object>> {
+        if extension.name.name == Extension::TABLEFUNC {
+            let names = Extension::CROSSTAB_TYPES.map(|name| extension.name.sibling(name));
+            return names
+                .iter()
+                .filter_map(|name| self.named_type(name))
+                .cloned()
+                .collect();
+        }
         if extension.name.name != Extension::STATEMENTS {
             return Vec::new();
         }
@@ -35,7 +43,7 @@ impl Objects {
         members.cloned().collect()
     }
 
-    /// The extension that a view or a function belongs to.
+    /// The extension that a stored object belongs to.
     pub fn extension_with(&self, member: &Object) -> Option<&Arc<Object>> {
         let has_it = |of: &&Arc<Object>| {
             self.extension_members(of)

@@ -59,6 +59,16 @@ fn seeded(value: &Datum, seed: i64) -> Result<u64> {
     // Equal integers of all widths have one hash.
     let of_integer =
         |number: i64| of_bytes(&((number ^ (number >> 32) ^ (number >> 63)) as u32).to_le_bytes());
+    if let Datum::Custom(custom) = value
+        && let Some(parts) = custom.hashed_parts()
+    {
+        let start = 1_u64.wrapping_add_signed(if parts.is_empty() { seed } else { 0 });
+        return parts.iter().try_fold(start, |sum, part| {
+            Ok(sum
+                .wrapping_mul(31)
+                .wrapping_add(of_bytes(part.as_bytes())?))
+        });
+    }
     match value {
         Datum::Int(number) | Datum::Time(number) => of_integer(*number),
         Datum::Bool(value) => of_integer((*value).into()),
@@ -101,7 +111,7 @@ fn seeded(value: &Datum, seed: i64) -> Result<u64> {
 }
 
 /// A call with a seed gives 64 bits.
-fn hash(_: &Context, a: &[Datum]) -> Result<Datum> {
+pub(crate) fn hash(_: &Context, a: &[Datum]) -> Result<Datum> {
     let seed = a.get(1).map(Datum::int);
     let hash = seeded(&a[0], seed.unwrap_or(0))?.cast_signed();
     Ok(Datum::Int(seed.map_or((hash as i32).into(), |_| hash)))

@@ -37,6 +37,10 @@ fn inputs(ty: Type) -> &'static str {
             "macaddr" | "macaddr8" => "000000000000|ff:ff:ff:ff:ff:ff",
             "hstore" => "|a=>1|é=>NULL,1=>t",
             "jsonpath" => "$|strict $.**.keyvalue()|-$[last to 2147483647]|$.datetime() < $x",
+            "lquery" => "*|!é@*%{,2}.*{65535}",
+            "ltree" => "|a|é.a_b.1",
+            "ltxtquery" => "a|!(é@*% & !b)",
+            "query_int" => "1|!(-2147483648 & 0)",
             "money" => "0|-0.01|92233720368547758.07|-92233720368547758.08",
             "pg_lsn" => "0/0|FFFFFFFF/FFFFFFFF",
             "tsquery" => "|é:*A|!é <2> (g & !x)",
@@ -203,6 +207,8 @@ fn every_overload_is_reachable() {
     for function in FUNCTIONS
         .iter()
         .filter(|of| (of.name, of.extension) != ("gen_random_uuid", Some("pgcrypto")))
+        // Only the binder knows whether these apply.
+        .filter(|of| !(crate::function::is_symbol(of.name) && of.extension == Some("intarray")))
     {
         let exact = |declared: &Declared| {
             if let Declared::Exact(ty) = declared {

@@ -6,12 +6,15 @@
 mod bits;
 pub(crate) mod citext;
 pub(crate) mod extent;
+pub(crate) mod formula;
 pub(crate) mod hstore;
 mod jsonpath;
 mod lsn;
+pub(crate) mod ltree;
 mod mac;
 mod money;
 pub(crate) mod network;
+pub(crate) mod query_int;
 mod range;
 mod refcursor;
 mod system;
@@ -40,9 +43,13 @@ pub(crate) static TYPES: &[Type] = &[
     INET.ty(),
     JSONPATH.ty(),
     lsn::PG_LSN.ty(),
+    ltree::LTREE.ty(),
+    ltree::patterns::LQUERY.ty(),
+    ltree::patterns::LTXTQUERY.ty(),
     mac::MACADDR.ty(),
     mac::MACADDR8.ty(),
     money::MONEY.ty(),
+    query_int::QUERY_INT.ty(),
     RANGES[0].range.ty(),
     RANGES[0].multirange.ty(),
     RANGES[1].range.ty(),

@@ -13,6 +13,7 @@ mod hstore;
 mod json;
 mod json_path;
 mod keys;
+mod ltree;
 mod network;
 mod range;
 mod scalar;
@@ -125,6 +126,8 @@ static LISTS: &[&[OperatorClass]] = &[
     scalar::CLASSES,
     text::CLASSES,
     vector::CLASSES,
+    array::INTEGER_CLASSES,
+    ltree::CLASSES,
 ];
 
 impl OperatorClass {

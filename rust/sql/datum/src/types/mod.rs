@@ -242,8 +242,11 @@ impl Type {
         }
     }
 
-    /// As [`Type::named`], but it also finds the types of extensions.
+    /// As [`Type::named`], but it also finds the types of extensions, and an array type with `[]`.
     pub fn named_anywhere(name: &str) -> Option<Type> {
+        if let Some(element) = name.strip_suffix("[]") {
+            return Type::named_anywhere(element)?.array();
+        }
         Type::named(name).or_else(|| Type::of_extensions().find(|ty| ty.name() == name))
     }
 

@@ -139,6 +139,14 @@ impl Array {
         &self.items
     }
 
+    /// The same for a function that refuses null elements.
+    pub(crate) fn without_nulls(&self) -> Result<&[Datum]> {
+        match self.items.iter().any(Datum::is_null) {
+            true => Err(SqlState::NULL_VALUE_NOT_ALLOWED.error("array must not contain nulls")),
+            false => Ok(&self.items),
+        }
+    }
+
     /// The length of each dimension.
     pub fn lengths(&self) -> Vec<usize> {
         self.dimensions

@@ -44,6 +44,11 @@ pub trait CustomValue: Any + Debug + Send + Sync {
         None
     }
 
+    /// The texts from whose hashes PostgreSQL computes that of the value, if it does so.
+    fn hashed_parts(&self) -> Option<Vec<&str>> {
+        None
+    }
+
     /// What `to_json` gives, unless that is its text as a string.
     fn to_json(&self) -> Option<Result<Datum>> {
         None

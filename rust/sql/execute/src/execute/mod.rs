@@ -375,6 +375,7 @@ fn run_without_tables(
         action: Action::Query(Query::new(Plan::one_row(), Vec::new())),
         columns: None,
         parameters: Vec::new(),
+        inferred: Default::default(),
         slot_names: Vec::new(),
         shared: Vec::new(),
         changes: Default::default(),

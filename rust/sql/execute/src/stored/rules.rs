@@ -78,7 +78,10 @@ fn is_text(ty: Type) -> bool {
     let ty = ty.scalar();
     ty.is_string()
         || matches!(ty, Type::User(_))
-        || matches!(ty.name(), "citext" | "jsonpath" | "regconfig")
+        || matches!(
+            ty.name(),
+            "citext" | "jsonpath" | "lquery" | "ltxtquery" | "regconfig"
+        )
 }
 
 fn rules_of_call(name: &str, arguments: &[Expr], result: Type) -> Rules {

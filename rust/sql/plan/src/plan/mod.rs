@@ -26,7 +26,7 @@ mod user_variables;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_datum::{Modifier, Type};
+use aurora_datum::{Modifier, SqlState, Type};
 use aurora_engine::Table;
 use aurora_sql_catalog::{Needs, SqlTable};
 
@@ -139,6 +139,15 @@ pub enum Action {
     Change(Box<Change>),
 }
 
+/// What a client that prepares a statement is told about the parameters whose types it has not declared.
+#[derive(Clone, Debug, Default)]
+pub struct Inferred {
+    /// The parameters that are described with another type than their values have: a domain, or one like `regclass`.
+    pub described: Vec<(usize, Type)>,
+    /// The error, if a parameter has got two types or none.
+    pub fault: Option<(SqlState, String)>,
+}
+
 /// A query or a data change. It is immutable, so sessions share it.
 #[derive(Clone, Debug)]
 pub struct Statement {
@@ -146,6 +155,7 @@ pub struct Statement {
     /// The columns of the result; `None` for a change without RETURNING.
     pub columns: Option<Vec<OutputColumn>>,
     pub parameters: Vec<Type>,
+    pub inferred: Inferred,
     /// The name of each slot, for EXPLAIN.
     pub slot_names: Vec<String>,
     /// The queries that [`Plan::Shared`] reads. They are not correlated, and each runs at most once.

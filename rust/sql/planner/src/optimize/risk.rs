@@ -99,6 +99,8 @@ impl Risk {
             }
             E::Cast(operand) => of_cast(operand.ty, expr.ty),
             E::Modify(..) if expr.ty == Type::Numeric => Risk::Overflow,
+            // An extension's operator can fail in its own ways, as `||` does for an invalid label.
+            E::Call(function, _) if function.extension.is_some() => Risk::Any,
             E::Call(function, arguments) => of_call(function.name, arguments, expr.ty, values),
             _ => Risk::Any,
         };

@@ -4,7 +4,9 @@ use std::borrow::Cow;
 use std::mem::take;
 use std::sync::Arc;
 
-use aurora_datum::{Array, Context, Datum, Declared, Error, Result, SqlState, interrupt};
+use aurora_datum::{
+    Array, Context, Datum, Declared, Error, Modifier, Result, SqlState, Type, interrupt,
+};
 use aurora_session::Host;
 use aurora_sql_binder::ValueType;
 use aurora_sql_execute::{Evaluator, Returned, RowFile, Series, TriggerData};
@@ -45,6 +47,8 @@ pub(super) struct Frame<'a> {
     pub result: Option<Datum>,
     /// The rows of a set so far.
     pub rows: Option<RowFile>,
+    /// The types of the columns of the last `RETURN QUERY`.
+    pub query_types: Vec<(Type, Modifier)>,
     pub mysql: ProgramState,
 }
 
@@ -93,6 +97,7 @@ pub(crate) fn run(
         row_count: 0,
         handled: Vec::new(),
         result: None,
+        query_types: Vec::new(),
         mysql: ProgramState::default(),
     };
     let images = trigger.map(|of| [of.old.clone(), of.new.clone()]);

@@ -24,6 +24,7 @@ impl Frame<'_> {
             return Ok(Returned::Set(SetRows {
                 known: Box::new(known),
                 unread: None,
+                query_types: std::mem::take(&mut self.query_types),
             }));
         }
         Ok(Returned::Value(match self.result.take() {
@@ -118,6 +119,11 @@ impl Frame<'_> {
         };
         let fault = "structure of query does not match function result type";
         check_structure((&answer.row_type(), columns.len()), expected, fault)?;
+        self.query_types = Vec::from_iter(
+            columns
+                .iter()
+                .map(|of| of.shape.declared(of.ty, of.modifier)),
+        );
         self.set_count(answer.count);
         self.give_rows(&mut answer, expected.is_row())
     }

@@ -9,7 +9,7 @@ use aurora_session::{Host, Via};
 use aurora_sql_binder::{Namespace, bind};
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::{Catalog, EngineCatalog, Objects, SearchPath};
-use aurora_sql_plan::{Action, OutputColumn};
+use aurora_sql_plan::{Action, Inferred, OutputColumn};
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::mysql::SessionStatement;
 use aurora_sql_syntax::{Control, Named, highest_placeholder, type_of};
@@ -38,8 +38,9 @@ const FIRST_USER_OID: u32 = 16_384;
 pub struct PreparedStatement {
     /// Its text.
     pub text: String,
-    /// The types of its parameters.
+    /// The types of the values of its parameters.
     pub parameters: Vec<Type>,
+    pub(super) inferred: Inferred,
     /// The columns of its result, if it has one.
     pub columns: Option<Vec<OutputColumn>>,
     /// Whether it is a `COPY`.
@@ -58,6 +59,22 @@ pub struct PreparedStatement {
 }
 
 impl PreparedStatement {
+    /// The types of its parameters, as a client knows them.
+    pub fn described_parameters(&self) -> Vec<Type> {
+        let mut types = self.parameters.clone();
+        for &(index, ty) in &self.inferred.described {
+            types[index] = ty;
+        }
+        types
+    }
+
+    /// For a parameter whose value is the name or the OID of an object, the type of its binary form.
+    fn oid_type(&self, index: usize) -> Option<Type> {
+        let described = &self.inferred.described;
+        let ty = described[described.binary_search_by_key(&index, |of| of.0).ok()?].1;
+        (!ty.is_defined()).then(|| ty.with_scalar(Type::Oid))
+    }
+
     /// Reads the value that a client has sent for a parameter.
     pub(super) fn read(
         &self,
@@ -66,6 +83,17 @@ impl PreparedStatement {
         is_binary: bool,
         context: &Context,
     ) -> Result<Parameter> {
+        if let Some(oid_type) = self.oid_type(index) {
+            let value = match bytes {
+                None => Datum::Null,
+                Some(bytes) if is_binary => {
+                    as_text(&Datum::from_binary(context, bytes, oid_type)?, context)
+                }
+                Some(bytes) => Datum::text(&*context.styles.encoding.decode(bytes)?),
+            };
+            // Only a plan can look the name up, so the statement infers the type again.
+            return Ok(Parameter::from((value, Type::Unknown)));
+        }
         let ty = self.parameters[index];
         let base = ty.base();
         // Such a type may have got new labels or fields since, so the plan reads its values.
@@ -160,7 +188,7 @@ impl Session {
             let text = command.unwrap_or(&statement.text);
             let listed = ListedStatement {
                 text: aurora_datum::truncated(text, ListedStatement::BYTES_MAX).to_owned(),
-                parameters: statement.parameters.clone(),
+                parameters: statement.described_parameters(),
                 prepared_us: self.database.now_us()?,
                 is_from_sql: command.is_some(),
             };
@@ -262,6 +290,9 @@ impl Session {
         types.resize(types.len().max(used), Type::Unknown);
         let nulls: Vec<_> = types[..used].iter().copied().map(Parameter::null).collect();
         let mut statement = self.describe(Request::new(&text, &nulls, host))?;
+        if let Some((state, message)) = statement.inferred.fault.take() {
+            return fail(state, message);
+        }
         let unused = types[used..]
             .iter()
             .map(|&ty| if ty == Type::Unknown { Type::Text } else { ty });
@@ -320,6 +351,7 @@ impl Session {
                 let prepared = self.plan_ahead(request.to_describe(), data)?;
                 (statement.parameters, statement.columns) =
                     (prepared.statement.parameters.clone(), prepared.columns());
+                statement.inferred = prepared.statement.inferred.clone();
                 statement.writes_on_demand =
                     prepared.may_write() && prepared.runs_on_demand(Reading::InParts);
                 statement.is_change = matches!(prepared.statement.action, Action::Change(_))
@@ -449,12 +481,17 @@ impl Session {
             .parameters[index]
         {
             // A literal has become text.
-            ty if column.ty == Type::Text || ty.is_defined() => statement.read(
-                index,
-                value.to_text(context).as_deref().map(str::as_bytes),
-                false,
-                context,
-            ),
+            ty if column.ty == Type::Text
+                || ty.is_defined()
+                || statement.oid_type(index).is_some() =>
+            {
+                statement.read(
+                    index,
+                    value.to_text(context).as_deref().map(str::as_bytes),
+                    false,
+                    context,
+                )
+            }
             ty if coercion(column.ty, ty).is_some_and(|needed| needed <= Coercion::Assignment) => {
                 Ok(Parameter {
                     value: cast(context, value.clone(), column.ty, ty)?,

@@ -149,6 +149,7 @@ impl Dialect for Postgres {
             Token::Minus => (UnaryOperator::Minus, SIGN_PRECEDENCE),
             Token::Plus => (UnaryOperator::Plus, SIGN_PRECEDENCE),
             Token::Tilde => (UnaryOperator::BitwiseNot, other_precedence()),
+            Token::Sharp => (UnaryOperator::Hash, other_precedence()),
             Token::AtSign => (UnaryOperator::PGAbs, other_precedence()),
             Token::PGSquareRoot => (UnaryOperator::PGSquareRoot, other_precedence()),
             Token::PGCubeRoot => (UnaryOperator::PGCubeRoot, other_precedence()),

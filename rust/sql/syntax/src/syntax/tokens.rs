@@ -169,11 +169,21 @@ fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
     Ok(())
 }
 
-/// The tokenizer splits `===`, `==>` and `@@@` after the second character.
+/// The tokenizer splits `===`, `==>`, `@@@`, and the operators of `ltree` such as `?@>` and `^<@`.
 fn join_operator(next: &TokenWithSpan, first: &mut TokenWithSpan) -> bool {
     let joins = matches!(
         (&first.token, &next.token),
-        (Token::DoubleEq, Token::Eq | Token::Gt) | (Token::AtAt, Token::AtSign)
+        (Token::DoubleEq, Token::Eq | Token::Gt)
+            | (Token::AtAt, Token::AtSign)
+            | (
+                Token::Question,
+                Token::AtArrow | Token::ArrowAt | Token::Tilde | Token::AtSign
+            )
+            | (
+                Token::Caret,
+                Token::ArrowAt | Token::Tilde | Token::Question
+            )
+            | (Token::CaretAt, Token::Gt)
     ) && first.span.end == next.span.start;
     if joins {
         first.token = Token::CustomBinaryOperator(format!("{}{}", first.token, next.token));

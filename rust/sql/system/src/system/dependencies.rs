@@ -223,7 +223,11 @@ impl Dependencies<'_> {
                 self.add((catalog, oid, 0), own, MEMBER);
             }
             for member in directory.objects.extension_members(of) {
-                let catalog = member.as_view().map_or(PG_PROC, |_| PG_CLASS);
+                let catalog = match (member.as_view(), member.as_type()) {
+                    (Some(_), _) => PG_CLASS,
+                    (_, Some(_)) => PG_TYPE,
+                    _ => PG_PROC,
+                };
                 self.add((catalog, member.oid, 0), own, MEMBER);
             }
             if of.name.name == UNACCENT {

@@ -100,6 +100,10 @@ impl Binder<'_> {
         };
         self.target_events = Some(vec![TriggerEvent::Update]);
         let (target, source) = self.changed_rows(&table.relation, from, selection.as_ref())?;
+        // PostgreSQL reads RETURNING before SET.
+        if let Some(items) = returning.as_deref().filter(|_| self.infers_parameters()) {
+            self.infer_from(items);
+        }
         let kind = ChangeKind::Update {
             assignments: self.assignments(&target.table, assignments)?,
             recheck: source.row_conditions(),
@@ -253,7 +257,8 @@ impl Binder<'_> {
     ) -> Result<Vec<(usize, Expr)>> {
         // For each column: its first target, its position, and its value so far.
         let mut assigned: Vec<(Part<'_>, usize, Option<Expr>)> = Vec::new();
-        let mut count = 0;
+        // All values are bound before any is cast, which decides the types of parameters.
+        let mut targets = Vec::new();
         for ast::Assignment { target, value } in written {
             let (names, values) = self.in_clause(Clause::Plain("UPDATE"), |binder| {
                 binder.assigned_values(target, value)
@@ -261,12 +266,12 @@ impl Binder<'_> {
             if names.len() != values.len() {
                 return syntax_error("number of columns does not match number of values");
             }
-            count += names.len();
-            check_target_count(count)?;
-            for (name, value) in names.iter().zip(values) {
-                self.add_target(table, Part::of(name)?, value, &mut assigned)
-                    .map_err(|error| self.locate(error, name))?;
-            }
+            targets.extend(names.iter().zip(values));
+            check_target_count(targets.len())?;
+        }
+        for (name, value) in targets {
+            self.add_target(table, Part::of(name)?, value, &mut assigned)
+                .map_err(|error| self.locate(error, name))?;
         }
         let complete = |(part, position, value): (Part<'_>, usize, Option<Expr>)| match value {
             Some(value) if part.is_whole() => Ok((position, value)),

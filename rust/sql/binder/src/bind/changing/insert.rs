@@ -261,11 +261,16 @@ impl Binder<'_> {
     fn inserted(
         &mut self,
         table: &SqlTable,
-        query: &ast::Query,
+        mut query: &ast::Query,
         columns: &[&SqlColumn],
         insert: &ast::Insert,
     ) -> Result<Inserted> {
         let is_listed = !insert.columns.is_empty();
+        while let (ast::SetExpr::Query(inner), None, true) =
+            (&*query.body, &query.with, Tail::of(query)?.is_empty())
+        {
+            query = inner;
+        }
         if let (ast::SetExpr::Values(values), None, true) =
             (&*query.body, &query.with, Tail::of(query)?.is_empty())
         {
@@ -282,7 +287,7 @@ impl Binder<'_> {
                 binder.inserted_values(table, rows, &columns[..width], insert.overriding.as_ref())
             });
         }
-        let types = Vec::from_iter(columns.iter().map(|column| (column.ty, column.modifier)));
+        let types = Vec::from_iter(columns.iter().map(|column| column.declared()));
         let rows = self.query_for(query, &types)?;
         check_width(rows.columns.len(), columns.len(), is_listed)?;
         let values = rows
@@ -294,6 +299,24 @@ impl Binder<'_> {
         Ok((rows.plan, values))
     }
 
+    /// The values of one row, with `None` for DEFAULT. All are bound before any is cast, which decides the types of parameters.
+    fn inserted_cells(
+        &mut self,
+        trees: &[ast::Expr],
+        columns: &[&SqlColumn],
+    ) -> Result<Vec<Option<Expr>>> {
+        let cells =
+            (trees.iter()).map(|tree| (!is_default(tree)).then(|| self.expr(tree)).transpose());
+        let mut cells = cells.collect::<Result<Vec<_>>>()?;
+        for ((cell, column), tree) in cells.iter_mut().zip(columns).zip(trees) {
+            let assigned = cell.take().map(|value| self.assign(value, column));
+            *cell = assigned
+                .transpose()
+                .map_err(|error| self.locate(error, tree))?;
+        }
+        Ok(cells)
+    }
+
     /// Unlike in a query, each value is cast to its column's type by itself, and may be DEFAULT.
     fn inserted_values(
         &mut self,
@@ -302,26 +325,25 @@ impl Binder<'_> {
         columns: &[&SqlColumn],
         overriding: Option<&ast::InsertOverriding>,
     ) -> Result<Inserted> {
+        let given = written
+            .iter()
+            .map(|row| self.inserted_cells(&row.content, columns));
+        let mut given = given.collect::<Result<Vec<_>>>()?;
         let (mut rows, mut slots, mut values) =
             (vec![Vec::new(); written.len()], Vec::new(), Vec::new());
         for (position, column) in columns.iter().enumerate() {
-            let trees = written.iter().map(|row| &row.content[position]);
-            if trees.clone().all(is_default) {
+            if given.iter().all(|cells| cells[position].is_none()) {
                 values.push(None);
                 continue;
             }
             // An overridden column gets its number later, so a DEFAULT here would waste one.
             let is_overridden = matches!(overriding, Some(ast::InsertOverriding::User))
                 && column.is_always_numbered().is_some();
-            for (row, tree) in rows.iter_mut().zip(trees) {
-                row.push(match is_default(tree) {
-                    true if is_overridden => Expr::null(column.ty),
-                    true => self.computed_default(table, column)?,
-                    false => {
-                        let value = self.expr(tree)?;
-                        self.assign(value, column)
-                            .map_err(|error| self.locate(error, tree))?
-                    }
+            for (row, cells) in rows.iter_mut().zip(&mut given) {
+                row.push(match cells[position].take() {
+                    None if is_overridden => Expr::null(column.ty),
+                    None => self.computed_default(table, column)?,
+                    Some(value) => value,
                 });
             }
             let slot = self.new_slot(&column.name);

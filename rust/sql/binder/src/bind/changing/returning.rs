@@ -74,7 +74,7 @@ impl Binder<'_> {
         })?;
         let columns = outputs.iter().map(|output| OutputColumn {
             name: output.name.clone().unwrap_or_default(),
-            ty: output.value.ty,
+            ty: self.result_type(&output.value),
             modifier: output.modifier,
             base: output.base,
             origin: None,

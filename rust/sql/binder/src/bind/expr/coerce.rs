@@ -81,8 +81,8 @@ impl Binder<'_> {
             return self.object_name(value, to);
         }
         if let ExprKind::Parameter(index) = value.kind {
-            if self.parameters[index] == Type::Unknown {
-                self.parameters[index] = to;
+            if value.ty == Type::Unknown {
+                self.deduce(index, to)?;
             }
             value.ty = self.parameters[index].base();
         }
@@ -118,6 +118,7 @@ impl Binder<'_> {
 
     /// Casts to a type like `regclass`, through the function of its name.
     fn object_name(&mut self, value: Expr, to: Type) -> Result<Expr> {
+        self.deduce_object_type(&value, to);
         if let (ExprKind::Constant(Datum::Text(name)), Type::Unknown, Type::RegClass) =
             (&value.kind, value.ty, to)
         {
@@ -157,8 +158,10 @@ impl Binder<'_> {
             (ExprKind::Parameter(index), Type::Unknown)
                 if self.parameters[*index] != Type::Unknown =>
             {
+                let index = *index;
+                self.deduce(index, Type::Text)?;
                 Ok(Expr {
-                    ty: self.parameters[*index],
+                    ty: self.parameters[index],
                     ..value
                 })
             }
@@ -194,6 +197,7 @@ impl Binder<'_> {
 
     /// Casts a value that is stored in a column.
     pub(crate) fn assign(&mut self, value: Expr, column: &SqlColumn) -> Result<Expr> {
+        self.deduce_domain(&value, column.declared().0);
         let value = self.typed_row(value, column.ty, Coercion::Assignment)?;
         let value = self.assign_base(value, column)?;
         // A schema change tests the stored values afterwards.
@@ -274,6 +278,7 @@ impl Binder<'_> {
             return build(self, &value);
         }
         let slot = self.new_slot("operand");
+        self.note_records(slot, value.ty, std::slice::from_ref(&value));
         let body = build(self, &Expr::slot(slot, value.ty).with_shape(value.shape))?;
         let (ty, shape) = (body.ty, body.shape);
         Ok(Expr::new(ExprKind::Let(slot, Box::new(value), Box::new(body)), ty).with_shape(shape))

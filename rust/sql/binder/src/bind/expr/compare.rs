@@ -14,6 +14,7 @@ use crate::bind::expr::coerce::folded;
 use crate::bind::expr::collate::keyed;
 use crate::bind::expr::literal::array_of;
 use crate::bind::expr::{negated_if, without_parentheses};
+use crate::bind::parameters::untyped_parameter;
 use crate::bind::{Binder, mysql, unsupported, wrong_width};
 
 /// The most operations in the copies of a volatile value. Each nested BETWEEN doubles them.
@@ -97,6 +98,10 @@ impl Binder<'_> {
     /// Casts a value for a comparison. Integers of all widths compare as they are.
     fn comparand(&mut self, value: Expr, ty: Type) -> Result<Expr> {
         self.note_comparison(ty);
+        // These types have no operators of their own.
+        if ty.is_object_name() {
+            self.describe_as(&value, Type::Oid);
+        }
         match value.ty.is_integer() && ty.is_integer() {
             true => Ok(value),
             false => self.cast(value, ty),
@@ -231,10 +236,14 @@ impl Binder<'_> {
     /// A row is null if all its fields are, and not null if none is.
     pub(crate) fn null_test(&mut self, tree: &ast::Expr, is_null: bool) -> Result<Expr> {
         let value = self.expr(tree)?;
+        self.leave_untyped(&value);
         let test = |field: Expr| negated_if(!is_null, field.tested_for_null());
-        if value.ty.fields().is_some()
-            || value.as_slot().is_some() && self.fields_of(&value).is_some()
-        {
+        let is_written_out = matches!(value.kind, ExprKind::Record(..))
+            || matches!(
+                (&value.kind, without_parentheses(tree)),
+                (ExprKind::Case(_), ast::Expr::Identifier(_))
+            );
+        if value.ty.fields().is_some() || !is_written_out && self.fields_of(&value).is_some() {
             return self.sharing(value, |binder, row| {
                 let fields = binder.named_fields(row).unwrap_or_default().into_iter();
                 Ok(Expr::all(fields.map(|(_, field)| test(field)).collect()))
@@ -243,14 +252,10 @@ impl Binder<'_> {
         let fields = match value.kind {
             ExprKind::Record(_, fields) => fields,
             // The row of a table in an outer join. Where it is absent, its fields are null too.
-            ExprKind::Case(mut cases)
-                if matches!(without_parentheses(tree), ast::Expr::Identifier(_)) =>
-            {
-                match cases.pop().map(|row| row.kind) {
-                    Some(ExprKind::Record(_, fields)) => fields,
-                    _ => return unsupported("IS NULL on a computed row"),
-                }
-            }
+            ExprKind::Case(mut cases) if is_written_out => match cases.pop().map(|row| row.kind) {
+                Some(ExprKind::Record(_, fields)) => fields,
+                _ => return unsupported("IS NULL on a computed row"),
+            },
             _ if value.ty == Type::Record => return unsupported("IS NULL on a computed row"),
             _ => vec![value],
         };
@@ -270,7 +275,13 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let symmetric = after_prefix(low, "symmetric");
         let low = symmetric.or(after_prefix(low, "asymmetric")).unwrap_or(low);
-        let (value, low, high) = (self.expr(value)?, self.expr(low)?, self.expr(high)?);
+        let (mut value, mut low) = (self.expr(value)?, self.expr(low)?);
+        // PostgreSQL has resolved the first comparison before it reads the upper bound.
+        if self.infers_parameters() {
+            self.compare(Comparison::Ge, value.clone(), low.clone())?;
+            (value, low) = (self.with_deduced_types(value), self.with_deduced_types(low));
+        }
+        let high = self.expr(high)?;
         let value = match self.is_mysql() {
             true => mysql::between_operand(value, [&low, &high])?,
             false => value,
@@ -300,11 +311,18 @@ impl Binder<'_> {
 
     pub(crate) fn in_list(&mut self, value: &ast::Expr, list: &[ast::Expr]) -> Result<Expr> {
         let (value, items) = (self.expr(value)?, self.exprs(list)?);
-        if self.is_mysql() || !value.is_volatile() {
+        // PostgreSQL makes one test of the items that read no column, and then one of each other item. That shows in the
+        // calls of a volatile value, and in the types of parameters.
+        let is_fixed = |item: &Expr| item.slots().is_empty();
+        let decides_types = self.infers_parameters()
+            && items
+                .iter()
+                .chain([&value])
+                .any(|of| untyped_parameter(of).is_some())
+            && !items.iter().all(is_fixed);
+        if self.is_mysql() || !value.is_volatile() && !decides_types {
             return self.among(value, items);
         }
-        // PostgreSQL makes one test of the items that read no column, and then one of each other item.
-        let is_fixed = |item: &Expr| item.slots().is_empty();
         let has_array = items.iter().filter(|item| is_fixed(item)).count() > 1;
         let (fixed, others): (Vec<_>, Vec<_>) = items
             .into_iter()
@@ -363,6 +381,9 @@ impl Binder<'_> {
         let [value, Expr { ty: element, .. }] = operands;
         let ty = compared_as(value.ty, comparison, element)?;
         let value = self.comparand(value, ty)?;
+        if ty.is_object_name() {
+            self.describe_as(&array, Type::Array(&Type::Oid));
+        }
         let array = match element.is_integer() && ty.is_integer() {
             true => array,
             false => self.cast(array, array_of(ty)?)?,
@@ -410,11 +431,11 @@ impl Binder<'_> {
         }
         if array.ty == Type::Unknown {
             let element = match value.ty {
-                Type::Custom(_) => {
-                    aurora_datum::resolve_operator(symbol, &[value.ty, Type::Unknown])?.parameters
-                        [1]
+                ty if ty.is_string() || ty == Type::Unknown => Type::Text,
+                ty => {
+                    self.built_in_operator(symbol, &[ty, Type::Unknown])?
+                        .parameters[1]
                 }
-                _ => Type::Text,
             };
             array = self.cast(array, array_of(element)?)?;
         }

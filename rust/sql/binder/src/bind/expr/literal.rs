@@ -97,6 +97,12 @@ impl Binder<'_> {
             self.parameters.resize(number, Type::Unknown);
         }
         let declared = self.parameters[number - 1];
+        if let Some(object_type) = self.note_use(number - 1).filter(|_| !self.is_mysql()) {
+            return self.cast(
+                Expr::new(ExprKind::Parameter(number - 1), declared),
+                object_type,
+            );
+        }
         let (ty, modifier) = declared.base_with(Modifier::None);
         self.constrained(
             modified(
@@ -204,6 +210,7 @@ impl Binder<'_> {
         data_type: &ast::DataType,
     ) -> Result<Expr> {
         let (declared, modifier) = self.declared_type(data_type)?;
+        self.deduce_domain(&value, declared);
         let value = self.cast_to_modified(value, declared.base_with(modifier))?;
         self.constrained(value, declared)
     }

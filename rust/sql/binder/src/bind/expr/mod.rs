@@ -198,6 +198,12 @@ impl Binder<'_> {
             Tree::IsNotUnknown(value) => (true, self.truth_test(value, Expr::null(Type::Bool))?),
             Tree::IsDistinctFrom(left, right) | Tree::IsNotDistinctFrom(left, right) => {
                 let (left, right) = (self.expr(left)?, self.expr(right)?);
+                // PostgreSQL makes a null test of these.
+                for (value, other) in [(&left, &right), (&right, &left)] {
+                    if *other == Expr::null(Type::Unknown) {
+                        self.leave_untyped(value);
+                    }
+                }
                 (
                     matches!(tree, Tree::IsDistinctFrom(..)),
                     self.same(left, right)?,
@@ -400,10 +406,7 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let build = |binder: &mut Self, operand: Option<&Expr>| {
             let set_calls = binder.level.set_calls.len();
-            let mut conditions = Vec::new();
-            // PostgreSQL lets ELSE lead the choice of the type.
-            let mut results =
-                vec![otherwise.map_or(Ok(Expr::null(Type::Unknown)), |tree| binder.expr(tree))?];
+            let (mut conditions, mut results) = (Vec::new(), Vec::new());
             for ast::CaseWhen { condition, result } in cases {
                 conditions.push(match operand {
                     Some(_) if binder.is_mysql() => binder.expr(condition)?,
@@ -415,6 +418,11 @@ impl Binder<'_> {
                 });
                 results.push(binder.expr(result)?);
             }
+            // PostgreSQL reads ELSE last, but lets it lead the choice of the type.
+            results.insert(
+                0,
+                otherwise.map_or(Ok(Expr::null(Type::Unknown)), |tree| binder.expr(tree))?,
+            );
             // MySQL compares in the collation that all the values have in common.
             if let Some(operand) = operand.filter(|_| binder.is_mysql()) {
                 let operand = crate::bind::mysql::without_json(operand.clone(), conditions.iter())?;
@@ -482,31 +490,6 @@ impl Binder<'_> {
             }
         }
         self.subscripted(value, &subscripts)
-    }
-
-    /// The names and types of a record's fields, if they are known.
-    pub(super) fn fields_of(&self, value: &Expr) -> Option<Vec<(String, Type)>> {
-        match &value.kind {
-            ExprKind::Record(names, fields) => {
-                let types = fields.iter().map(|field| field.ty);
-                let names = self
-                    .names_in_query(names, fields)
-                    .unwrap_or_else(|| names.to_vec());
-                Some(names.into_iter().zip(types).collect())
-            }
-            ExprKind::Routine(call, _) if !call.columns.is_empty() => Some(
-                call.columns
-                    .iter()
-                    .map(|of| (of.name.clone(), of.ty.base()))
-                    .collect(),
-            ),
-            // The row of a table in an outer join.
-            ExprKind::Case(cases) if cases.len() == 3 && cases[1] == Expr::null(Type::Record) => {
-                self.fields_of(&cases[2])
-            }
-            ExprKind::Parameter(index) => self.parameter_fields(*index),
-            _ => self.records.get(&value.as_slot()?).cloned(),
-        }
     }
 
     pub(super) fn subscripted(

@@ -92,7 +92,12 @@ impl Binder<'_> {
         quantifier: Quantifier,
         query: &ast::Query,
     ) -> Result<Expr> {
-        let (value, rows) = (self.expr(value)?, self.subquery_rows(query)?);
+        let (value, rows) = match self.infers_parameters() {
+            true => self
+                .subquery_rows(query)
+                .and_then(|rows| Ok((self.expr(value)?, rows)))?,
+            false => (self.expr(value)?, self.subquery_rows(query)?),
+        };
         let build = |binder: &mut Self, value: &Expr| {
             let test = binder.test_of(value.clone(), symbol, &rows)?;
             Ok(subquery(

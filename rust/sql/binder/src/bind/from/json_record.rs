@@ -1,6 +1,6 @@
 //! `json_to_record` and the functions like it. A call becomes a row for each object and an expression for each column.
 
-use aurora_datum::{Modifier, Result, SqlState, Type};
+use aurora_datum::{CompositeField, Modifier, Result, SqlState, Type};
 use aurora_sql_plan::{Expr, Plan, SetCall};
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::name_of;
@@ -36,6 +36,36 @@ impl Binder<'_> {
         self.populated(member, Expr::null(Type::Text), (ty, modifier))
     }
 
+    /// The alias of a built-in function that returns `record`, and the columns that it defines.
+    pub(super) fn defined_columns<'t>(
+        &mut self,
+        alias: Option<&'t ast::TableAlias>,
+        with_ordinality: bool,
+    ) -> Result<(&'t ast::TableAlias, Vec<CompositeField>)> {
+        const LACKS_TYPES: &str =
+            "a column definition list is required for functions returning \"record\"";
+        if with_ordinality {
+            return syntax_error("WITH ORDINALITY cannot be used with a column definition list");
+        }
+        let Some(alias) = alias.filter(|alias| !alias.columns.is_empty()) else {
+            return syntax_error(LACKS_TYPES);
+        };
+        let mut fields: Vec<CompositeField> = Vec::new();
+        for definition in &alias.columns {
+            let (name, Some(data_type)) = (name_of(&definition.name), &definition.data_type) else {
+                return syntax_error(LACKS_TYPES);
+            };
+            if fields.iter().any(|field| field.name == name) {
+                return fail(
+                    SqlState::DUPLICATE_COLUMN,
+                    format!("column name \"{name}\" specified more than once"),
+                );
+            }
+            fields.push(CompositeField::new(name, self.declared_type(data_type)?));
+        }
+        Ok((alias, fields))
+    }
+
     /// The rows of a call in FROM, if it is of such a function.
     pub(crate) fn json_records(
         &mut self,
@@ -61,37 +91,25 @@ impl Binder<'_> {
         };
         if document.ty != ty && document.ty != Type::Unknown {
             return Ok(None);
-        } else if with_ordinality {
-            return syntax_error("WITH ORDINALITY cannot be used with a column definition list");
         }
-        let lacks_types = || {
-            syntax_error("a column definition list is required for functions returning \"record\"")
-        };
-        let Some(alias) = alias.filter(|alias| !alias.columns.is_empty()) else {
-            return lacks_types();
-        };
+        let (alias, fields) = self.defined_columns(alias, with_ordinality)?;
         let (arguments, object) = (vec![self.cast(document.clone(), ty)?], self.new_slot(name));
-        let (mut columns, mut values) = (Vec::<Column>::new(), Vec::new());
-        for definition in &alias.columns {
-            let (name, Some(data_type)) = (name_of(&definition.name), &definition.data_type) else {
-                return lacks_types();
-            };
-            if columns.iter().any(|column| column.name == name) {
-                return fail(
-                    SqlState::DUPLICATE_COLUMN,
-                    format!("column name \"{name}\" specified more than once"),
-                );
-            }
-            let (slot, (own_type, modifier)) =
-                (self.new_slot(&name), self.declared_type(data_type)?);
+        let (mut columns, mut values) = (Vec::new(), Vec::new());
+        for field in fields {
+            let slot = self.new_slot(&field.name);
             values.push((
                 slot,
-                self.json_field(Expr::slot(object, ty), &name, own_type, modifier)?,
+                self.json_field(
+                    Expr::slot(object, ty),
+                    &field.name,
+                    field.ty,
+                    field.modifier,
+                )?,
             ));
-            let (own_type, modifier) = own_type.base_with(modifier);
+            let (own_type, modifier) = field.ty.base_with(field.modifier);
             columns.push(Column {
                 modifier,
-                ..Column::new(name, slot, own_type)
+                ..Column::new(field.name, slot, own_type)
             });
         }
         let call = SetCall::new(

@@ -6,6 +6,7 @@ pub(super) mod presence;
 pub(super) mod rows_from;
 pub(super) mod sample;
 pub(super) mod show;
+pub(super) mod table_functions;
 
 use std::sync::Arc;
 
@@ -522,6 +523,11 @@ impl Binder<'_> {
         if let Some(rows) = self.populated_rows(&name, &arguments, with_ordinality)? {
             return aliased(rows, name, alias);
         }
+        if let Ok(resolved) = resolve(&name, &arguments)
+            && table_functions::has_open_columns(&resolved)
+        {
+            return self.table_function(&resolved, arguments, with_ordinality, alias);
+        }
         let lists = if name == "unnest" {
             arguments.into_iter().map(|array| vec![array]).collect()
         } else {
@@ -552,6 +558,9 @@ impl Binder<'_> {
                     .map(|(name, ty)| add_column(self, name, ty))
                     .collect(),
             };
+            if function.fixed_result().is_none() {
+                self.note_records(slots[0], resolved.result, &arguments);
+            }
             let (function, arguments) = self.configured_call(&resolved, arguments)?;
             let arguments = self.with_collated_pattern(function, arguments)?;
             calls.push(SetCall::new(function, arguments, slots));
@@ -564,7 +573,8 @@ impl Binder<'_> {
                 .filter(|call| call.slots.contains(&column.slot));
             column.shape.collation = Derivation::of_all(call.flat_map(|call| &call.arguments));
         }
-        let is_scalar = columns.len() == 1 && columns[0].ty.fields().is_none();
+        let is_scalar =
+            columns.len() == 1 && self.with_row_type(&columns[0].expr()).fields().is_none();
         let rows = Rows::new(Plan::Functions { calls, ordinality }, columns);
         let mut source = aliased(self.with_fields_as_columns(rows), name, alias)?;
         source.scope.relations[0].is_scalar = is_scalar;

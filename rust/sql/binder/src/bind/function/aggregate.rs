@@ -197,6 +197,10 @@ impl Binder<'_> {
         }
         bound.slot = self.new_slot(bound.function.name);
         let value = Expr::slot(bound.slot, ty);
+        // A user's aggregate gets its arguments as one record, and may return any other.
+        if aurora_sql_plan::Fold::of(&bound.arguments).is_none() {
+            self.note_records(bound.slot, ty, &bound.arguments);
+        }
         self.level.aggregates.push(bound);
         value
     }

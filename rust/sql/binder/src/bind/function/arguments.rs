@@ -44,6 +44,16 @@ impl Binder<'_> {
             || self.is_statement && self.level.clause == Clause::Default
     }
 
+    /// Whether the database has installed an extension, in any schema.
+    pub(crate) fn has_extension(&self, extension: &str) -> bool {
+        (self.names).is_some_and(|names| {
+            names
+                .objects
+                .extension(&names.path.database, extension)
+                .is_some()
+        })
+    }
+
     /// Whether the search for a name leads to the schema of an installed extension.
     pub(super) fn reaches(&self, extension: &str, parts: &[String]) -> Result<bool> {
         let Some(names) = self.names.filter(|_| !self.is_in_stored_text()) else {
@@ -88,17 +98,18 @@ impl Binder<'_> {
         symbol: &str,
         types: &[Type],
     ) -> Result<aurora_datum::Resolved> {
-        let resolved = aurora_datum::resolve_operator(symbol, types)?;
-        if let (Some(extension), Some(names), [left, right]) =
-            (resolved.function.extension, self.names, types)
-            && Extension::WITHOUT_TYPE.contains(&extension)
-            && names
-                .objects
-                .extension(&names.path.database, extension)
-                .is_none()
+        let resolved = match self.reaches_intarray(types)? {
+            true => aurora_datum::resolve_with_intarray(symbol, types)?,
+            false => aurora_datum::resolve_operator(symbol, types)?,
+        };
+        if let (Some(extension), Some(names)) = (resolved.function.extension, self.names)
+            && Extension::ON_BUILT_IN_TYPES.contains(&extension)
+            && !self.has_extension(extension)
             && names.catalog.cluster().is_ok()
         {
-            let message = format!("operator does not exist: {left} {symbol} {right}");
+            let mut words = Vec::from_iter(types.iter().map(Type::to_string));
+            words.insert(words.len() - 1, symbol.to_owned());
+            let message = format!("operator does not exist: {}", words.join(" "));
             return Err(
                 Error::new(SqlState::UNDEFINED_FUNCTION, message).with_hint(format!(
                     "cast the operands, or run CREATE EXTENSION {extension}"
@@ -117,7 +128,7 @@ impl Binder<'_> {
         {
             for extension in Type::of_extensions()
                 .filter_map(Type::extension)
-                .chain(Extension::WITHOUT_TYPE)
+                .chain(Extension::ON_BUILT_IN_TYPES)
             {
                 if self.reaches(extension, &parts)? {
                     return Ok(());

@@ -3,7 +3,7 @@
 //! The type has an implicit cast to `text`. So with another search path, PostgreSQL compares it with regard to case. A
 //! stored text keeps the choice in its marks.
 
-use aurora_datum::{Result, Type};
+use aurora_datum::{Extension, Result, Type};
 use aurora_sql_catalog::PG_CATALOG;
 use aurora_sql_plan::Expr;
 use aurora_sql_syntax::overloads::{AS_TEXT, marked_extension};
@@ -38,6 +38,11 @@ impl Binder<'_> {
 
     /// Binds what a mark encloses.
     pub(crate) fn marked_value(&mut self, mark: &ast::Function, inner: &ast::Expr) -> Result<Expr> {
+        self.intarray_choice.is_marked = marked_extension(mark) == Some(Extension::INTARRAY)
+            && matches!(
+                inner,
+                ast::Expr::BinaryOp { .. } | ast::Expr::AnyOp { .. } | ast::Expr::AllOp { .. }
+            );
         let extension = marked_extension(mark).filter(|of| [CITEXT, AS_TEXT].contains(of));
         self.choosing(extension.map(|of| of == CITEXT), |binder| {
             binder.expr(inner)
@@ -50,14 +55,19 @@ impl Binder<'_> {
         operator: &ast::BinaryOperator,
         bind: impl FnOnce(&mut Self) -> Result<Expr>,
     ) -> Result<Expr> {
-        let is_citext = match operator {
+        let is_of_extension = match operator {
             ast::BinaryOperator::PGCustomBinaryOperator(path) if path.len() > 1 => {
                 let schema = path[path.len() - 2].trim_matches('"');
                 Some(!schema.eq_ignore_ascii_case(PG_CATALOG))
             }
             _ => None,
         };
-        self.choosing(is_citext, bind)
+        let is_marked = std::mem::take(&mut self.intarray_choice.is_marked);
+        let own = is_of_extension.or(is_marked.then_some(true));
+        let outer = std::mem::replace(&mut self.intarray_choice.is_of_extension, own);
+        let bound = self.choosing(is_of_extension, bind);
+        self.intarray_choice.is_of_extension = outer;
+        bound
     }
 
     fn reaches_citext(&self) -> Result<bool> {

@@ -5,6 +5,7 @@ pub(super) mod arguments;
 pub(super) mod calls;
 pub(super) mod citext;
 pub(super) mod hypothetical;
+pub(super) mod intarray;
 mod operator_names;
 pub(super) mod overloads;
 mod text_search;
@@ -30,6 +31,7 @@ use crate::bind::expr::collate::collation_name;
 use crate::bind::expr::compare::check_comparable;
 use crate::bind::expr::literal::{array_of, integer_constant, text_constant};
 use crate::bind::expr::{negated_if, record};
+use crate::bind::parameters::untyped_parameter;
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, syntax_error, unsupported};
 
@@ -168,6 +170,7 @@ impl Binder<'_> {
             return Ok(value);
         }
         let resolved = resolve(name, &arguments)?;
+        self.leave_arguments_untyped(resolved.function, &arguments);
         match resolved.function.body {
             Body::Aggregate(_) => self.aggregate(call, arguments),
             _ if call.has_aggregate_syntax() => not_an_aggregate(name),
@@ -235,7 +238,9 @@ impl Binder<'_> {
         self.note_overload(resolved.function.extension);
         self.note_call(resolved.function, arguments.len());
         self.need_to_call(resolved.function, arguments.len());
-        if matches!(resolved.function.name, "ts_stat" | "_ts_rewrite") {
+        if matches!(resolved.function.name, "ts_stat" | "_ts_rewrite")
+            || resolved.function.extension == Some(aurora_datum::Extension::TABLEFUNC)
+        {
             self.needs.routines = self
                 .needs
                 .routines
@@ -362,7 +367,10 @@ impl Binder<'_> {
                 Expr::constant(Datum::label(oid.into(), name), Type::RegType)
             }
             ("pg_typeof", [value]) => {
-                let (ty, _) = value.shape.declared(value.ty, Modifier::None);
+                self.leave_untyped(value);
+                let (ty, _) = value
+                    .shape
+                    .declared(self.with_row_type(value), Modifier::None);
                 Expr::constant(Datum::label(ty.oid().into(), ty.to_string()), Type::RegType)
             }
             (
@@ -382,6 +390,12 @@ impl Binder<'_> {
                     "enum_first" => Expr::constant(labels.next().unwrap_or_default(), *ty),
                     _ => Expr::constant(labels.next_back().unwrap_or_default(), *ty),
                 }
+            }
+            ("nextval" | "currval" | "setval", [sequence, rest @ ..])
+                if untyped_parameter(sequence).is_some() =>
+            {
+                let sequence = self.cast(sequence.clone(), Type::RegClass)?;
+                return self.construct(name, &[&[sequence], rest].concat());
             }
             // These look a name up by themselves, which is faster than making a `regclass` of it.
             (
@@ -495,6 +509,9 @@ impl Binder<'_> {
                 self.level.clause.name()
             ));
         }
+        if crate::bind::from::table_functions::has_open_columns(resolved) {
+            return unsupported(format_args!("a call of {} outside of FROM", function.name));
+        }
         let arguments = self.arguments(resolved, arguments)?;
         let arguments = self.with_collated_pattern(function, arguments)?;
         let known = self
@@ -508,6 +525,9 @@ impl Binder<'_> {
                 let slots: Vec<_> = (0..function.columns.len().max(1))
                     .map(|_| self.new_slot(function.name))
                     .collect();
+                if function.fixed_result().is_none() {
+                    self.note_records(slots[0], resolved.result, &arguments);
+                }
                 self.level
                     .set_calls
                     .push(SetCall::new(function, arguments, slots.clone()));

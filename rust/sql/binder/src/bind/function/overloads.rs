@@ -193,7 +193,7 @@ pub(crate) fn marked_text(
             .is_ok_and(|of| !of.is_empty())
     };
     if !installed.any(|of| {
-        of.as_type().is_some() || Extension::WITHOUT_TYPE.contains(&of.name.name.as_str())
+        of.as_type().is_some() || Extension::ON_BUILT_IN_TYPES.contains(&of.name.name.as_str())
     }) && !called_names(&text).iter().any(is_routine)
         && names.objects.operations().next().is_none()
     {

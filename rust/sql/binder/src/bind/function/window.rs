@@ -191,6 +191,9 @@ impl Binder<'_> {
                 .map(|filter| binder.boolean(filter, "FILTER"))
                 .transpose()?;
             let slot = binder.new_slot(&call.name);
+            if aurora_sql_plan::Fold::of(&arguments).is_none() {
+                binder.note_records(slot, ty, &arguments);
+            }
             let mut bound = WindowCall {
                 slot,
                 function,

@@ -16,12 +16,13 @@ use sqlparser::ast::{self, SetExpr, SetQuantifier};
 use crate::bind::expr::collate::checked;
 use crate::bind::expr::compare::check_comparable;
 use crate::bind::query::order::Tail;
-use crate::bind::query::select::Output;
+use crate::bind::query::select::{OUTPUT_COLUMNS_MAX, Output};
 use crate::bind::scope::{Clause, Column, Relation, Scope};
 use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 
 /// A set operation decides the type of a literal in its inputs, so they leave it unknown.
-const UNDECIDED: [(Type, Modifier); 256] = [(Type::Unknown, Modifier::None); 256];
+static UNDECIDED: [(Type, Modifier); OUTPUT_COLUMNS_MAX] =
+    [(Type::Unknown, Modifier::None); OUTPUT_COLUMNS_MAX];
 
 /// The data change that the parser has read as a query, if it is one.
 pub(super) fn change_in(query: &ast::Query) -> Result<Option<&ast::Statement>> {
@@ -166,16 +167,18 @@ impl Binder<'_> {
                 collation: checked(Derivation::of_all(&cells))?,
                 ..cells[0].shape
             };
-            rows.iter_mut()
-                .zip(cells)
-                .for_each(|(row, cell): (&mut Vec<Expr>, _)| row.push(cell));
             let name = match self.is_mysql() {
                 true => format!("column_{position}"),
                 false => format!("column{}", position + 1),
             };
+            let slot = self.new_slot(&name);
+            self.note_records(slot, ty, &cells);
+            rows.iter_mut()
+                .zip(cells)
+                .for_each(|(row, cell): (&mut Vec<Expr>, _)| row.push(cell));
             columns.push(Column {
                 shape,
-                ..Column::new(&name, self.new_slot(&name), ty)
+                ..Column::new(&name, slot, ty)
             });
         }
         let slots = columns.iter().map(|column| column.slot).collect();
@@ -239,6 +242,7 @@ impl Binder<'_> {
                     },
                 ),
             };
+            self.note_combined_records(column, other);
             if !all || kind != SetKind::Union {
                 check_comparable(column.ty)?;
             }
@@ -273,6 +277,18 @@ impl Binder<'_> {
             plan = self.distinct_by(plan, columns.iter().map(Column::expr))?;
         }
         Ok(Rows { plan, columns })
+    }
+
+    /// Notes that a column also gets the values of another. A literal there, such as NULL, says nothing about fields.
+    pub(super) fn note_combined_records(&mut self, column: &Column, other: &Column) {
+        match other.ty {
+            Type::Unknown => {}
+            ty if ty == column.ty => {
+                self.note_records(column.slot, ty, &[column.expr(), other.expr()])
+            }
+            ty if ty == self.with_row_type(&column.expr()) => {}
+            _ => self.note_records(column.slot, column.ty, &[]),
+        }
     }
 
     /// Casts the columns of a query to the types of others.

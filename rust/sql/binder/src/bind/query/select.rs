@@ -13,12 +13,13 @@ use sqlparser::ast;
 
 use crate::bind::expr::compare::check_comparable;
 use crate::bind::expr::without_parentheses;
+use crate::bind::query::UNDECIDED;
 use crate::bind::query::group::Groups;
 use crate::bind::query::order::{Tail, directed, find_output};
 use crate::bind::scope::{Clause, Column};
 use crate::bind::{Binder, Rows, mysql, slots_read, syntax_error, unsupported};
 
-const OUTPUT_COLUMNS_MAX: usize = 1664;
+pub(super) const OUTPUT_COLUMNS_MAX: usize = 1664;
 
 /// A column of the select list, or a key that is computed with them.
 pub(crate) struct Output<'t> {
@@ -173,14 +174,18 @@ impl Binder<'_> {
         self.level.locks = tail.locks.to_vec();
         self.level.locks.append(&mut self.passed_locks);
         let from = self.from(&select.from)?;
+        // PostgreSQL reads the select list before the conditions, but a bare parameter in it gets its type after them.
+        let is_inferring = self.infers_parameters();
+        let early = is_inferring
+            .then(|| self.select_list(select, &UNDECIDED))
+            .transpose()?;
         let conditions = self.where_clause(select.selection.as_ref())?;
         let by_relevance = match self.is_mysql() && tail.order.is_empty() {
             true => mysql::relevance_order(&conditions)?,
             false => None,
         };
         let mut plan = from.filtered(conditions);
-        self.define_windows(&select.named_window)?;
-        let mut outputs = self.outputs(&select.projection, expected)?;
+        let mut outputs = early.map_or_else(|| self.select_list(select, expected), Ok)?;
         if self.is_mysql() {
             let is_distinct = !matches!(select.distinct, None | Some(ast::Distinct::All));
             self.mysql_outputs(&mut outputs, is_distinct, !group_by.is_empty())?;
@@ -190,13 +195,24 @@ impl Binder<'_> {
         {
             self.level.mysql.add_aliases(&outputs);
         }
-        let mut groups = self.group_by(group_by, &outputs)?;
+        let groups = (!is_inferring)
+            .then(|| self.group_by(group_by, &outputs))
+            .transpose()?;
         let mut having = select
             .having
             .as_ref()
             .map(|having| self.condition(Clause::Having, having))
             .transpose()?;
+        let visible = outputs.len();
+        for (at, output) in outputs.iter_mut().enumerate().filter(|_| is_inferring) {
+            self.leave_fields_untyped(&output.value);
+            if output.value.ty == Type::Unknown {
+                output.value = self.as_expected(output.value.clone(), expected.get(at))?;
+            }
+        }
         let arrangement = self.arrangement(select.distinct.as_ref(), tail, &mut outputs)?;
+        // It also reads GROUP BY after HAVING and ORDER BY.
+        let mut groups = groups.map_or_else(|| self.group_by(group_by, &outputs[..visible]), Ok)?;
         self.add_presences(&mut plan);
         let level = &self.level;
         let is_grouped = !(group_by.is_empty()
@@ -273,6 +289,30 @@ impl Binder<'_> {
             .collect()
     }
 
+    /// Binds the named windows, and the select list that may use them.
+    fn select_list<'t>(
+        &mut self,
+        select: &'t ast::Select,
+        expected: &[(Type, Modifier)],
+    ) -> Result<Vec<Output<'t>>> {
+        self.define_windows(&select.named_window)?;
+        self.outputs(&select.projection, expected)
+    }
+
+    /// Gives a literal or a parameter in a select list the type that is expected there, or else `text`.
+    fn as_expected(&mut self, value: Expr, expected: Option<&(Type, Modifier)>) -> Result<Expr> {
+        match expected {
+            _ if self.is_mysql() => Ok(value),
+            Some(&(declared, modifier)) if value.ty == Type::Unknown => {
+                self.deduce_domain(&value, declared);
+                let (ty, modifier) = declared.base_with(modifier);
+                let value = self.with_fields(value, ty, modifier)?;
+                self.cast(value, ty)
+            }
+            _ => self.typed(value),
+        }
+    }
+
     pub(crate) fn outputs<'t>(
         &mut self,
         items: &'t [ast::SelectItem],
@@ -341,14 +381,7 @@ impl Binder<'_> {
                 }
                 _ => name,
             };
-            let value = match expected.get(outputs.len()) {
-                _ if self.is_mysql() => value,
-                Some(&(ty, modifier)) if value.ty == Type::Unknown => {
-                    let value = self.with_fields(value, ty, modifier)?;
-                    self.cast(value, ty)?
-                }
-                _ => self.typed(value)?,
-            };
+            let value = self.as_expected(value, expected.get(outputs.len()))?;
             let modifier = match without_parentheses(tree) {
                 // The cast of a constant is folded, which leaves no trace of the length.
                 ast::Expr::Cast { data_type, .. } if !self.is_mysql() => self.type_of(data_type)?.1,
@@ -503,6 +536,9 @@ impl Binder<'_> {
         mut having: Option<Expr>,
         outputs: &mut [Output<'_>],
     ) -> Result<Plan> {
+        for (slot, key) in &groups.keys {
+            self.note_records(*slot, key.ty, std::slice::from_ref(key));
+        }
         let read = slots_read(groups.keys.iter().map(|(_, key)| key));
         let input = self.with_set_calls_for(plan, read);
         let mut after = std::mem::take(&mut self.level.set_calls);
@@ -580,9 +616,7 @@ impl Binder<'_> {
                 .filter(|slot| own.contains(slot) && !slots.contains(slot))
                 .unwrap_or_else(|| {
                     let slot = self.new_slot(name.as_deref().unwrap_or("key"));
-                    if let Some(fields) = self.fields_of(&value) {
-                        self.records.insert(slot, fields);
-                    }
+                    self.note_records(slot, ty, std::slice::from_ref(&value));
                     computed.push((slot, value));
                     slot
                 });

@@ -232,8 +232,6 @@ impl Binder<'_> {
             return unsupported("this statement within WITH");
         };
         let index = self.reserve_shared();
-        let fields = Vec::from_iter(change.returning.iter().map(|value| self.fields_of(value)));
-        self.changes.insert(index, *change);
         let source = if returned.is_some() {
             Source::Shared(vec![index])
         } else {
@@ -248,10 +246,10 @@ impl Binder<'_> {
             shape: of.shape,
         });
         let mut columns: Vec<Column> = columns.collect();
-        for (column, fields) in columns.iter().zip(fields) {
-            self.records
-                .extend(fields.map(|fields| (column.slot, fields)));
+        for (column, value) in columns.iter().zip(&change.returning) {
+            self.note_records(column.slot, column.ty, std::slice::from_ref(value));
         }
+        self.changes.insert(index, *change);
         rename(&mut columns, &cte.alias)?;
         Ok(CommonTable {
             name: name_of(&cte.alias.name),
@@ -414,6 +412,12 @@ impl Binder<'_> {
             let mut columns = binder.fresh_columns(&first.columns);
             rename(&mut columns, alias)?;
             refuse(&[(!all && !binder.is_mysql() && binder.has_loose_text(&columns)?, "a recursive UNION with a nondeterministic collation")])?;
+            // The recursive term may give an anonymous record other fields.
+            for column in &columns {
+                if binder.with_row_type(&column.expr()) == column.ty {
+                    binder.note_records(column.slot, column.ty, &[]);
+                }
+            }
             let id = binder.new_slot("recursion");
             binder.common_tables[own].columns = columns.clone();
             binder.common_tables[own].source = Source::WorkTable { id, is_read: false, added: added.to_vec() };
@@ -427,6 +431,11 @@ impl Binder<'_> {
                     break;
                 }
                 let overall = common_type(&[column.ty, later.ty], "UNION")?;
+                let row_type = binder.with_row_type(&column.expr());
+                binder.note_combined_records(column, later);
+                if row_type != column.ty && binder.layout_of(&column.expr()).is_none() && binder.layout_of(&later.expr()).is_some() {
+                    return fail(SqlState::CANNOT_COERCE, format!("UNION could not convert type {} to {row_type}", binder.with_row_type(&later.expr())));
+                }
                 if overall != column.ty {
                     let message = format!("column {number} has type {} in the non-recursive term but type {overall} overall: cast it there", column.ty);
                     return fail(SqlState::DATATYPE_MISMATCH, message);
@@ -472,16 +481,6 @@ impl Binder<'_> {
         };
         let defined = self.common_tables[position].columns.clone();
         let columns = self.fresh_columns(&defined);
-        // The old and the new row of a change keep their fields.
-        if let Source::Shared(copies) = &self.common_tables[position].source
-            && self.changes.contains_key(&copies[0])
-        {
-            for (column, known) in columns.iter().zip(&defined) {
-                let fields = self.records.get(&known.slot).cloned();
-                self.records
-                    .extend(fields.map(|fields| (column.slot, fields)));
-            }
-        }
         let slots = columns.iter().map(|column| column.slot).collect();
         let plan = match &mut self.common_tables[position].source {
             Source::Shared(copies) => Plan::Shared {

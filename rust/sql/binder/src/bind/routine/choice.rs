@@ -6,6 +6,7 @@ use aurora_datum::{Declared, Modifier, Result, SqlState, Type, choose_overload, 
 use aurora_sql_catalog::{Object, ParameterMode, Routine, RoutineKind};
 use aurora_sql_plan::Expr;
 use aurora_sql_syntax::name_of;
+use aurora_sql_syntax::routines::marked_routine;
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr};
 
 use crate::bind::function::resolve;
@@ -164,6 +165,28 @@ impl Binder<'_> {
         Ok(given)
     }
 
+    /// Whether the search for a name finds a routine no later than the schema of an extension.
+    fn hides_extension(
+        &self,
+        parts: &[String],
+        routine: &Object,
+        extension: Option<&str>,
+    ) -> Result<bool> {
+        let (Some(names), Some(extension)) = (self.routines.names, extension) else {
+            return Ok(false);
+        };
+        let installed = names.objects.extension(&names.path.database, extension);
+        let candidates = names.objects.candidates(names.path, parts)?;
+        let position = |of: &Object| {
+            candidates
+                .iter()
+                .position(|name| name.schema == of.name.schema)
+        };
+        Ok(installed
+            .and_then(|of| position(of))
+            .is_none_or(|theirs| position(routine) <= Some(theirs)))
+    }
+
     /// The routine that a call means, or `None` for a built-in function. `routines` are in the order of the search.
     pub(super) fn choose(
         &mut self,
@@ -176,7 +199,10 @@ impl Binder<'_> {
         let built_in = self
             .function_name(&written.into())
             .and_then(|name| resolve(&name, &given.values))
-            .ok();
+            .ok()
+            // A mark names its routine, although an extension may have a function like it.
+            .filter(|_| marked_routine(parts).is_none());
+        let extension = built_in.as_ref().and_then(|of| of.function.extension);
         let mut candidates: Vec<(Vec<Declared>, Option<Fit>)> = Vec::new();
         // As in SQLite, a function of the embedding program replaces a built-in one.
         let is_of_host = routines
@@ -215,6 +241,11 @@ impl Binder<'_> {
                         (false, true) => {}
                         _ => ambiguous.push(known.object.oid),
                     }
+                }
+                Some((_, known @ None))
+                    if self.hides_extension(parts, &fit.object, extension)? =>
+                {
+                    *known = Some(fit)
                 }
                 Some(_) => {}
             }

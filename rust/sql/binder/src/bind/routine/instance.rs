@@ -29,7 +29,7 @@ pub(in crate::bind) fn row_oid(table: &Table) -> u32 {
     hashed_oid(table, "table", "")
 }
 
-fn row_type_of(table: &SqlTable) -> Type {
+pub(in crate::bind) fn row_type_of(table: &SqlTable) -> Type {
     let visible = table.columns.iter().filter(|column| !column.hidden);
     let fields = visible.map(|column| CompositeField::new(column.name.clone(), column.declared()));
     UserType::intern(
@@ -121,7 +121,10 @@ impl Binder<'_> {
             (value.ty == Type::Record && ty.fields()?.iter().map(|of| &of.name).eq(names.iter()))
                 .then_some(ty)
         };
-        of_table().unwrap_or(value.ty)
+        of_table().unwrap_or_else(|| match value.ty {
+            Type::Record => self.with_row_type(value),
+            ty => ty,
+        })
     }
 
     /// Casts a value to a type that may be a domain.
@@ -129,6 +132,7 @@ impl Binder<'_> {
         if declared == Type::Record && value.ty.fields().is_some() {
             return Ok(value);
         }
+        self.deduce_domain(&value, declared);
         let (ty, modifier) = declared.base_with(Modifier::None);
         let value = modified(self.cast(value, ty)?, modifier, Coercion::Assignment);
         // The routine's mark makes a table's expression follow the domain, so the cast need not be written.

@@ -36,7 +36,7 @@ pub use aggregate::{Support, bind_support};
 pub use definition::{
     bind_body_statement, bind_parameter_default, bind_row_type, stored_body_statement,
 };
-pub(super) use instance::row_oid;
+pub(super) use instance::{row_oid, row_type_of};
 
 use crate::bind::function::Call;
 use crate::bind::scope::Clause;

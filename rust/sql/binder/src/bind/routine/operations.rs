@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Declared, Modifier, Result, SqlState, Type, choose_overload, comparison_type};
+use aurora_datum::{
+    Declared, Extension, Modifier, Result, SqlState, Type, choose_overload, comparison_type,
+};
 use aurora_sql_catalog::routines::{CAST_NAME, CastContext};
 use aurora_sql_catalog::{Object, PG_CATALOG, RoutineKind, Use, Used, missing};
 use aurora_sql_plan::Expr;
@@ -80,6 +82,7 @@ impl Binder<'_> {
         let Some(symbol) = name.last().filter(|_| !operators.is_empty()) else {
             return Ok(None);
         };
+        let is_marked = std::mem::take(&mut self.intarray_choice.is_marked);
         let values = self.exprs(operands)?;
         let built_in = (mark.is_none() && name.len() == 1).then_some(symbol.as_str());
         if let Some(operator) = self.choose_operator(built_in, &operators, &values)? {
@@ -91,12 +94,16 @@ impl Binder<'_> {
             self.note_signature(tree, None, types);
             return self.call_function_of(operator, values).map(Some);
         }
-        if let Tree::BinaryOp { op, .. } = tree {
-            self.check_operator_schema(op)?;
-        }
-        match <[Expr; 2]>::try_from(values) {
-            Ok([left, right]) => self.infix(left, symbol, right).map(Some),
-            Err(values) => self.operator(symbol, values).map(Some),
+        match (tree, <[Expr; 2]>::try_from(values)) {
+            (Tree::BinaryOp { op, .. }, Ok([left, right])) => {
+                self.check_operator_schema(op)?;
+                self.intarray_choice.is_marked = is_marked;
+                self.with_operator(op, |binder| binder.infix(left, symbol, right))
+                    .map(Some)
+            }
+            (_, values) => self
+                .operator(symbol, values.map_or_else(|all| all, Vec::from))
+                .map(Some),
         }
     }
 
@@ -116,6 +123,8 @@ impl Binder<'_> {
         let mut candidates = Vec::new();
         if let Some(resolved) =
             built_in.and_then(|symbol| self.built_in_operator(symbol, &types).ok())
+            && (resolved.function.extension != Some(Extension::INTARRAY)
+                || self.has_extension(Extension::INTARRAY))
         {
             candidates.push((
                 Vec::from_iter((0..types.len()).map(|at| resolved.function.parameter(at))),

@@ -16,14 +16,14 @@ impl Binder<'_> {
     pub(super) fn routine_set_in_output(&mut self, mut instance: Instance) -> Result<Expr> {
         instance.call.is_lazy = true;
         let call = self.real_call(instance);
-        let (fields, shape) = (self.fields_of(&call), call.shape);
+        let (layout, shape) = (self.layout_of(&call), call.shape);
         let resolved = Resolved {
             function: Implied::Value.function(),
             parameters: vec![call.ty],
             result: call.ty,
         };
         let value = self.set_call_in_output(&resolved, vec![call])?;
-        self.records.extend(value.as_slot().zip(fields));
+        self.records.extend(value.as_slot().zip(layout));
         Ok(value.with_shape(shape))
     }
 

@@ -286,7 +286,7 @@ impl Binder<'_> {
     pub(in crate::bind) fn with_fields_as_columns(&mut self, rows: Rows) -> Rows {
         let (mut columns, mut values) = (Vec::new(), Vec::new());
         for column in rows.columns {
-            let Some(fields) = column.ty.fields() else {
+            let Some(fields) = self.with_row_type(&column.expr()).fields() else {
                 columns.push(column);
                 continue;
             };

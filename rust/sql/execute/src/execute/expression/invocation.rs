@@ -7,7 +7,7 @@ use std::any::Any;
 use std::cell::Cell;
 use std::sync::{Arc, OnceLock};
 
-use aurora_datum::{Context, Datum, Error, Result, RowIter, SqlState, Type};
+use aurora_datum::{Context, Datum, Error, Modifier, Result, RowIter, SqlState, Type};
 use aurora_session::{Host, Transaction};
 use aurora_sql_catalog::SqlColumn;
 use aurora_sql_plan::RoutineCall;
@@ -60,6 +60,8 @@ pub struct SetRows {
     pub known: RowIter,
     /// Only a call that [is lazy](RoutineCall::is_lazy) leaves rows unread.
     pub unread: Option<Unread>,
+    /// The types of the columns of the last `RETURN QUERY`.
+    pub query_types: Vec<(Type, Modifier)>,
 }
 
 impl From<RowIter> for SetRows {
@@ -67,6 +69,7 @@ impl From<RowIter> for SetRows {
         SetRows {
             known,
             unread: None,
+            query_types: Vec::new(),
         }
     }
 }
@@ -74,10 +77,9 @@ impl From<RowIter> for SetRows {
 impl Returned {
     fn into_rows(self) -> SetRows {
         match self {
-            Returned::Value(value) => SetRows {
-                known: Box::new(std::iter::once(Ok(vec![value]))),
-                unread: None,
-            },
+            Returned::Value(value) => {
+                SetRows::from(Box::new(std::iter::once(Ok(vec![value]))) as RowIter)
+            }
             Returned::Set(rows) => rows,
         }
     }

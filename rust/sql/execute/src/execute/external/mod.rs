@@ -20,6 +20,8 @@
 //! | `transactions` | transaction IDs |
 //! | `cursors` | WHERE CURRENT OF |
 //! | `mysql` | `LAST_INSERT_ID`, `GET_LOCK` and their relatives |
+//! | `queries` | runs the queries that functions get as text |
+//! | `tablefunc` | `crosstab` and `connectby` |
 //! | `text_search` | configurations, dictionaries and `ts_stat` |
 //! | `relevance` | the value of `MATCH ... AGAINST` |
 //! | `user_variables` | MySQL's `@name`, where it changes within a statement |
@@ -41,12 +43,14 @@ mod partitions;
 mod privileges;
 mod procedures;
 mod properties;
+mod queries;
 mod reflection;
 mod relations;
 mod relevance;
 mod sequences;
 mod session;
 mod statistics;
+mod tablefunc;
 mod text_search;
 mod topology;
 mod transactions;
@@ -90,7 +94,7 @@ const SCALARS: [&[(&str, Scalar)]; 23] = [
     monitoring::FUNCTIONS,
     topology::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 14] = [
+const SETS: [&[(&str, Set)]; 15] = [
     input::SETS,
     access::SETS,
     statistics::SETS,
@@ -105,6 +109,7 @@ const SETS: [&[(&str, Set)]; 14] = [
     sequences::SETS,
     cluster::SETS,
     text_search::SETS,
+    tablefunc::SETS,
 ];
 
 /// Sorted by name.

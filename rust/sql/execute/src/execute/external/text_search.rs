@@ -5,17 +5,15 @@ use std::sync::{Arc, LazyLock};
 use aurora_datum::text_search::{
     BuiltIn, Dictionary, LexemeCounts, SearchSettings, TOKEN_KINDS, TSQUERY, TSVECTOR, tokens_of,
 };
-use aurora_datum::{Array, Datum, Declared, Result, Type, quoted};
-use aurora_sql_catalog::{
-    FullName, Language, Object, ObjectBody, PG_CATALOG, Parameter, ParameterMode, Routine,
-    RoutineKind,
-};
+use aurora_datum::{Array, Datum, Result, Type, quoted};
+use aurora_sql_catalog::{FullName, Object, PG_CATALOG};
 use aurora_sql_plan::RoutineCall;
 use aurora_sql_syntax::ObjectKind;
 use aurora_sql_system::{Directory, Rows, select};
 
 use super::call::{Scalar, Set, oid, text};
 use super::object_names::convert;
+use super::queries::{ROWS_OF_ARGUMENT, routine};
 use crate::execute::env::Env;
 
 #[rustfmt::skip]
@@ -161,45 +159,13 @@ fn ts_debug(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Rows> {
     Ok(rows)
 }
 
-/// A function in PL/pgSQL, through which a query runs with the caller's transaction and privileges.
-fn routine(
-    (oid, name): (u32, &str),
-    parameters: &[Type],
-    (result, returns_set): (Type, bool),
-    source: &str,
-) -> Arc<RoutineCall> {
-    let parameter = |ty: &Type| Parameter {
-        name: String::new(),
-        mode: ParameterMode::In,
-        ty: Declared::Exact(*ty),
-        default: None,
-    };
-    let body = Routine {
-        parameters: parameters.iter().map(parameter).collect(),
-        result: Declared::Exact(result),
-        returns_set,
-        volatility: aurora_datum::Volatility::Stable,
-        ..Routine::new(RoutineKind::Function, Language::PlPgSql, source.to_owned())
-    };
-    let object = Object::new(
-        oid,
-        FullName::new("", PG_CATALOG, name),
-        ObjectBody::Routine(Arc::new(body)),
-    );
-    Arc::new(RoutineCall {
-        parameters: parameters.to_vec(),
-        result,
-        ..RoutineCall::plain(Arc::new(object))
-    })
-}
-
 fn ts_stat(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Rows> {
     static VECTORS: LazyLock<Arc<RoutineCall>> = LazyLock::new(|| {
         routine(
             (3689, "ts_stat"),
             &[Type::Text],
             (TSVECTOR.ty(), true),
-            "BEGIN RETURN QUERY EXECUTE $1; END",
+            ROWS_OF_ARGUMENT,
         )
     });
     let mut counts = LexemeCounts::new(a.get(1).map_or("", text));

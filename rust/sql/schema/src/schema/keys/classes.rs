@@ -46,6 +46,7 @@ pub(super) fn declared_class(
         "text_pattern_ops" | "varchar_pattern_ops" | "varchar_ops" => is_text,
         "bpchar_pattern_ops" => is_text || ty == Type::Char,
         "citext_pattern_ops" => ty.name() == "citext",
+        "hash_ltree_ops" if method == "hash" && ty.name() == "ltree" => return Ok(None),
         "cidr_ops" => default_class_name(ty) == "inet_ops",
         _ if name == "enum_ops"
             || name == "array_ops"

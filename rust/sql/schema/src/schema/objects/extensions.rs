@@ -1,6 +1,8 @@
 //! CREATE EXTENSION and ALTER EXTENSION, and what depends on an extension.
 
-use aurora_datum::{Error, Extension, Result, SqlState, Type};
+use aurora_datum::{
+    CompositeField, Definition, Error, Extension, Modifier, Result, SqlState, Type,
+};
 use aurora_sql_catalog::{FullName, Object, ObjectBody, is_system_schema, missing};
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::{ObjectAction, ObjectKind, ObjectStatement};
@@ -139,8 +141,13 @@ impl Ddl<'_> {
         ) {
             self.allow_format_14()?;
         }
+        if matches!(name, "fuzzystrmatch" | "intarray" | "ltree" | "tablefunc") {
+            self.allow_format_17()?;
+        }
         if name == Extension::STATEMENTS {
             self.create_statement_views(&full_name.schema)?;
+        } else if name == Extension::TABLEFUNC {
+            self.create_crosstab_types(&full_name)?;
         }
         self.create_object(full_name, |_| Ok(ObjectBody::Extension))?;
         let created = self.objects()?.extension(&database.database, name).cloned();
@@ -150,6 +157,20 @@ impl Ddl<'_> {
                 ..Object::clone(&created)
             })
         })
+    }
+
+    fn create_crosstab_types(&self, extension: &FullName) -> Result<()> {
+        for (name, categories) in Extension::CROSSTAB_TYPES.into_iter().zip(2..) {
+            let name = extension.sibling(name);
+            let fields = ["row_name".to_owned()]
+                .into_iter()
+                .chain((1..=categories).map(|number: usize| format!("category_{number}")))
+                .map(|name| CompositeField::new(name, (Type::Text, Modifier::None)));
+            self.claim_type(&name)?;
+            self.claim_composite(&name)?;
+            self.create_type(name, Definition::Composite(fields.collect()))?;
+        }
+        Ok(())
     }
 
     /// The full name of an extension in a schema, or else in the first one of the search path.
@@ -189,7 +210,7 @@ impl Ddl<'_> {
         self.store(&object.with_name(name))
     }
 
-    /// Refuses to drop a view or a function without its extension.
+    /// Refuses to drop a view, a function or a type without its extension.
     pub(super) fn check_not_in_extension(&self, object: &Object) -> Result<()> {
         let objects = self.objects()?;
         let Some(extension) = objects.extension_with(object) else {

@@ -3,6 +3,7 @@
 //! The parser takes only a name there. So the class and its parameter become one quoted name, spelled as
 //! `pg_get_indexdef` shows them.
 
+use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use crate::syntax::tokens::is_word;
@@ -21,6 +22,15 @@ pub(in crate::syntax) fn respell_class_parameters(tokens: &mut Vec<TokenWithSpan
         if let Some(name) = with_parameter(&tokens[at..]) {
             tokens[at].token = Token::make_word(&name, Some('"'));
             tokens.drain(at + 1..at + TOKENS);
+            // Before a quoted name, the parser takes a column such as `path` for the type of a literal.
+            if let [.., before, column] = &mut tokens[..at]
+                && matches!(before.token, Token::LParen | Token::Comma)
+                && let Token::Word(word) = &column.token
+                && word.quote_style.is_none()
+                && word.keyword != Keyword::NoKeyword
+            {
+                column.token = Token::make_word(&word.value.to_ascii_lowercase(), Some('"'));
+            }
         }
     }
 }
@@ -31,15 +41,16 @@ fn with_parameter(tokens: &[TokenWithSpan]) -> Option<String> {
         [
             Token::Word(class),
             Token::LParen,
-            _,
+            Token::Word(parameter),
             Token::Eq,
             Token::Number(value, _) | Token::SingleQuotedString(value),
             Token::RParen,
-        ] if is_word(&first[2], "siglen") => {
+        ] if is_word(&first[2], "siglen") || is_word(&first[2], "numranges") => {
+            let parameter = parameter.value.to_ascii_lowercase();
             let (class, length) = (class.value.to_ascii_lowercase(), value.parse::<u16>().ok()?);
             class
                 .ends_with("_ops")
-                .then(|| format!("{class} (siglen='{length}')"))
+                .then(|| format!("{class} ({parameter}='{length}')"))
         }
         _ => None,
     }

@@ -109,6 +109,10 @@ pub(in crate::syntax) fn operand(parser: &mut Parser<'_>, between: u8) -> Option
         {
             parser.parse_identifier().map(Expr::Identifier)
         }
+        // The parser would take `path @ words` for a type's name and the placeholder `@words`.
+        K::PATH | K::LINE | K::TEXT if *token(parser, 1) == Token::AtSign => {
+            parser.parse_identifier().map(Expr::Identifier)
+        }
         K::EXISTS | K::TRIM if !is_open(1) => parser.parse_identifier().map(Expr::Identifier),
         _ if *token(parser, 1) == Token::Colon && is_column_name(token(parser, 0)) => {
             parser.parse_identifier().map(Expr::Identifier)

@@ -6,6 +6,7 @@ use aurora_datum::{Result, overloads};
 use aurora_sql_catalog::{
     Grant, Guarded, OTHER_FUNCTIONS, Object, RoutineKind, extension_function_oid,
 };
+use aurora_sql_plan::executor::external_overloads;
 use aurora_sql_syntax::routines::Signature;
 use aurora_sql_syntax::{Granting, Privileges, Securable};
 
@@ -30,7 +31,10 @@ impl Ddl<'_> {
         });
         let (inputs, objects, mut found) = (inputs.transpose()?, self.objects()?, Vec::new());
         for name in objects.candidates(self.path(), &signature.name)? {
-            for function in overloads(&name.name) {
+            for function in overloads(&name.name)
+                .iter()
+                .chain(external_overloads(&name.name))
+            {
                 let installed = function
                     .extension
                     .and_then(|of| objects.extension(&name.database, of));

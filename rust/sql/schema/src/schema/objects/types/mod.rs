@@ -68,7 +68,7 @@ fn has_type(table: &Table, oid: u32) -> bool {
 }
 
 impl Ddl<'_> {
-    fn create_type(&self, name: FullName, definition: Definition) -> Result<()> {
+    pub(super) fn create_type(&self, name: FullName, definition: Definition) -> Result<()> {
         self.allow_format_10()?;
         (definition.parts().into_iter()).try_for_each(|part| self.depend_on_row_type(part))?;
         self.create_object(name.clone(), |oid| {
