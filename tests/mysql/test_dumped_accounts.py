@@ -11,7 +11,8 @@ pytestmark = needs_mysql
 
 ACCOUNTS = r"""
     CREATE DATABASE my_shop; CREATE TABLE my_shop.t (n int); CREATE TABLE my_shop.gone (n int);
-    CREATE USER ann IDENTIFIED BY 'secret'; CREATE USER bob@localhost IDENTIFIED BY 'other';
+    CREATE USER ann IDENTIFIED BY 'secret';
+    CREATE USER bob@localhost IDENTIFIED BY 'other' WITH MAX_USER_CONNECTIONS 9;
     CREATE USER boss, idle ACCOUNT LOCK; CREATE ROLE adder, reader;
     GRANT ALL ON *.* TO boss WITH GRANT OPTION; GRANT PROCESS, CREATE USER ON *.* TO ann;
     GRANT UPDATE ON `my\_shop`.* TO ann; GRANT CREATE ON `test%`.* TO ann;
@@ -47,7 +48,8 @@ def check_accounts(db, source):
             assert refusal(bob, "TABLE my_shop.t") == 1142
         with pytest.raises(pymysql.OperationalError, match="1045"):
             target.connect(user="ann", password="other")
-    roles = "SELECT rolname, rolsuper, rolcanlogin, rolpassword FROM pg_authid WHERE rolname <> 'admin' ORDER BY 1"
+    columns = "rolname, rolsuper, rolcanlogin, rolconnlimit, rolpassword"
+    roles = f"SELECT {columns} FROM pg_authid WHERE rolname <> 'admin' ORDER BY 1"
     assert db.sql(roles).to_list() == source.db.sql(roles).to_list()
 
 

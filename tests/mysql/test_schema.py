@@ -160,7 +160,7 @@ def test_names_reach_across_databases(served, admin):
         assert ask(connection, "TABLE v") == [(1,)]
     assert number_of(admin, "DROP DATABASE other") == 3730
     run(admin, "RENAME TABLE c TO other.c", "USE other", "DROP DATABASE other")
-    assert ask(admin, "SHOW DATABASES") == [("aurora",), ("information_schema",), ("mysql",)]
+    assert ask(admin, "SHOW DATABASES") == [("aurora",), ("information_schema",), ("mysql",), ("performance_schema",)]
     assert number_of(admin, "DROP DATABASE aurora") == 3552
 
 
@@ -204,7 +204,10 @@ def ann(served, admin):
 
 
 def test_a_grant_on_a_table(admin, ann):
-    assert (ask(ann, "SHOW TABLES"), ask(ann, "SHOW DATABASES")) == ([], [("information_schema",)])
+    assert (ask(ann, "SHOW TABLES"), ask(ann, "SHOW DATABASES")) == (
+        [],
+        [("information_schema",), ("performance_schema",)],
+    )
     assert [number_of(ann, statement) for statement in ("TABLE t", "DESCRIBE t", "CREATE TABLE u (a int)")] == [
         1142
     ] * 3

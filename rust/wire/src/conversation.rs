@@ -125,6 +125,9 @@ impl<D: Dialogue> Task for Conversation<D> {
             {
                 dialogue.session().count_end(proceeded.as_ref().err());
                 dialogue.close(&self.peer);
+                if proceeded.is_err() {
+                    count(&self.place.server.counters.aborted);
+                }
             }
             proceeded
         }));

@@ -291,6 +291,7 @@ impl<O> Host for Peer<O> {
                 .set(is_needed.get() || awaited == Some(Awaited::Lock) && workers::must_return());
             is_needed.get() || self.is_interrupted()
         };
+        let lock_wait = (awaited == Some(Awaited::Lock)).then(Instant::now);
         let waited = match awaited.is_some_and(Awaited::can_be_woken) {
             false => call(&is_interrupted),
             true => without_large_stack(|| {
@@ -299,6 +300,9 @@ impl<O> Host for Peer<O> {
                 with_wakeups(|| call(&|| self.look_for_hang_up() || is_interrupted()))
             }),
         };
+        if let Some(began) = lock_wait {
+            self.activity.usage.count_lock_wait(began.elapsed());
+        }
         waited.map_err(|error| match is_needed.get() {
             true => {
                 let message =

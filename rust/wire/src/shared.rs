@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_sql::{Activity, Signal, SqlDatabase};
+use aurora_sql::{Activity, Signal, SqlDatabase, Usage};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use ring::rand::{SecureRandom, SystemRandom};
 use rustc_hash::FxHashMap;
@@ -53,6 +53,8 @@ pub enum Event {
 pub(crate) struct Counters {
     pub accepted: AtomicU64,
     pub refused: AtomicU64,
+    /// The connections that have ended after their login, and without a farewell.
+    pub aborted: AtomicU64,
     pub statements: AtomicU64,
     pub errors: AtomicU64,
     pub slow_statements: AtomicU64,
@@ -100,6 +102,12 @@ struct State {
     /// The ids of those that have not logged in, oldest first.
     starting: BTreeMap<u64, i32>,
     logged_in: usize,
+    /// The most that were logged in at once, and when.
+    peak: (usize, i64),
+    /// How many `max_connections` has refused.
+    turned_away: u64,
+    /// The counts of the connections that have ended.
+    past_usage: Usage,
     next_auto_value: u64,
     is_stopping: bool,
     /// Why nobody may log in for now.
@@ -235,6 +243,35 @@ impl Shared {
         self.state.lock().logged_in
     }
 
+    /// What it has counted since its start, under the names of MySQL's status variables.
+    pub fn status(&self) -> Vec<(&'static str, u64)> {
+        let (state, usage) = (self.state.lock(), Usage::default());
+        usage.absorb(&state.past_usage);
+        for (activity, _) in state.connections.values() {
+            usage.absorb(&activity.usage);
+        }
+        let (mut all, counters) = (usage.status(), &self.counters);
+        let uptime = (aurora_runtime::wall_us() - self.started_us)
+            .max(0)
+            .cast_unsigned()
+            / 1_000_000;
+        all.extend([
+            ("Aborted_clients", counters.aborted.load(Ordering::Relaxed)),
+            ("Aborted_connects", counters.refused.load(Ordering::Relaxed)),
+            ("Connection_errors_max_connections", state.turned_away),
+            ("Connections", counters.accepted.load(Ordering::Relaxed)),
+            ("Max_used_connections", state.peak.0 as u64),
+            ("Max_used_connections_time", state.peak.1.cast_unsigned()),
+            (
+                "Slow_queries",
+                counters.slow_statements.load(Ordering::Relaxed),
+            ),
+            ("Uptime", uptime),
+            ("Uptime_since_flush_status", uptime),
+        ]);
+        all
+    }
+
     /// Cancels the statement of a connection if the secret is right. Returns false if there is no such connection.
     pub fn cancel(&self, id: i32, given: &[u8]) -> bool {
         let state = self.state.lock();
@@ -297,6 +334,7 @@ impl Place {
             return Err(Error::new(SqlState("57P03"), refusal.clone()));
         }
         if state.logged_in >= most {
+            state.turned_away += 1;
             let message = format!(
                 "too many clients: the connection limit of {most} is reached; close a connection, or raise max_connections"
             );
@@ -304,6 +342,9 @@ impl Place {
         }
         state.starting.remove(&self.number);
         state.logged_in += 1;
+        if state.logged_in > state.peak.0 {
+            state.peak = (state.logged_in, aurora_runtime::wall_us());
+        }
         self.is_logged_in = true;
         Ok(())
     }
@@ -336,6 +377,8 @@ impl Drop for Place {
     fn drop(&mut self) {
         let mut state = self.server.state.lock();
         state.connections.remove(&self.activity.id);
+        self.activity.usage.open_statements.set(0);
+        state.past_usage.absorb(&self.activity.usage);
         state.starting.remove(&self.number);
         state.logged_in -= usize::from(self.is_logged_in);
         self.server.left.notify_all();

@@ -81,6 +81,7 @@ impl Read for Tcp {
             match recv(&*self.stream, &mut *into, flags) {
                 Ok((count, _)) => {
                     self.is_drained = count < into.len();
+                    self.activity.usage.bytes_received.add(count as u64);
                     return Ok(count);
                 }
                 Err(Errno::INTR) => {}
@@ -106,7 +107,9 @@ impl Tcp {
             Err(Errno::AGAIN | Errno::INTR) => workers::leave_seat(),
             sent => {
                 (self.stalled, self.shed_at) = (None, None);
-                return Ok(sent?);
+                let sent = sent?;
+                self.activity.usage.bytes_sent.add(sent as u64);
+                return Ok(sent);
             }
         }
         // A statement that ends during the stall frees more.

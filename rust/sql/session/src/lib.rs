@@ -55,7 +55,7 @@ pub use aurora_sql_syntax::mysql::{
 pub use aurora_sql_syntax::password::{MySqlVerifier, Verifier};
 pub use aurora_sql_syntax::{Dialect, check_syntax, split, statements};
 pub use aurora_sql_system::client::{
-    Activity, Client, Encryption, Notice, Notification, Signal, Transport,
+    Activity, Client, Encryption, Notice, Notification, ServerView, Signal, Transport, Usage,
     count_statements_of_thread, is_standby,
 };
 pub use aurora_sql_system::mysql::LoggedProgram;

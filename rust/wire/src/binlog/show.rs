@@ -23,8 +23,9 @@ fn number(value: u64) -> Datum {
     Datum::Int(value.cast_signed())
 }
 
-impl BinaryLog for Binlog {
-    fn variable(&self, name: &str, host: &dyn Host) -> Result<String> {
+impl Binlog {
+    /// The value of a system variable about the log.
+    pub(crate) fn variable(&self, name: &str, host: &dyn Host) -> Result<String> {
         let bounds = self.bounds(&|| host.check_interrupt().is_err())?;
         let id = bounds.map_or(0, |of| of.id);
         Ok(match (name, bounds) {
@@ -39,17 +40,14 @@ impl BinaryLog for Binlog {
             (_, None) => "OFF".to_owned(),
         })
     }
+}
 
+impl BinaryLog for Binlog {
     fn show(&self, statement: &BinlogStatement, host: &dyn Host) -> Result<TextRows> {
         let interrupt = &|| host.check_interrupt().is_err();
         match (statement, self.bounds(interrupt)?) {
             (BinlogStatement::Status, bounds) => self.status(bounds, interrupt),
             (BinlogStatement::Replicas, _) => Err(Error::unsupported("SHOW REPLICAS")),
-            (BinlogStatement::ReplicaStatus, _) => {
-                let message =
-                    "SHOW REPLICA STATUS is not supported; use status() or `aurora-engine status`";
-                Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message))
-            }
             (_, None) => {
                 let state = SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE;
                 Err(Error::new(state, LogFault::Off.to_string()).mysql(1381))

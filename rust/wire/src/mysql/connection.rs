@@ -16,6 +16,7 @@ use super::packets::{Outgoing, Peer};
 use super::replica;
 use super::rows::{NULL, RowFormat};
 use super::statement::{Cursor, Statement, malformed};
+use super::status::statistics;
 use super::upload::Upload;
 use crate::binlog::dump;
 use crate::compression::Codec;
@@ -106,12 +107,13 @@ impl Dialogue for State {
         let connection = self.on(place, peer);
         connection.ok();
         let codecs = [
-            (Can::CLIENT_COMPRESS, Codec::Zlib),
-            (Can::CLIENT_ZSTD_COMPRESSION_ALGORITHM, Codec::Zstd),
+            (Can::CLIENT_COMPRESS, Codec::Zlib, "zlib"),
+            (Can::CLIENT_ZSTD_COMPRESSION_ALGORITHM, Codec::Zstd, "zstd"),
         ];
-        if let Some((_, codec)) = codecs.into_iter().find(|of| connection.client_can(of.0)) {
+        if let Some((_, codec, name)) = codecs.into_iter().find(|of| connection.client_can(of.0)) {
             peer.flush()?;
             peer.socket.borrow_mut().start_compression(codec);
+            peer.activity.usage.compression.get_or_init(|| name);
         }
         connection.end_answer()
     }
@@ -158,6 +160,25 @@ fn command_name(request: &[u8]) -> Option<&'static str> {
         REGISTER_REPLICA | dump::BY_OFFSET | dump::BY_GTID => Some("COM_BINLOG_DUMP"),
         _ => None,
     }
+}
+
+/// The status variable that counts a command. A statement is counted by its text.
+fn counter_of(command: u8) -> Option<&'static str> {
+    Some(match command {
+        INIT_DB => "Com_change_db",
+        FIELD_LIST => "Com_show_fields",
+        STATISTICS => "Com_show_status",
+        PROCESS_KILL => "Com_kill",
+        PING => "Com_admin_commands",
+        SET_OPTION => "Com_set_option",
+        STMT_PREPARE => "Com_stmt_prepare",
+        STMT_EXECUTE => "Com_stmt_execute",
+        STMT_SEND_LONG_DATA => "Com_stmt_send_long_data",
+        STMT_CLOSE => "Com_stmt_close",
+        STMT_RESET => "Com_stmt_reset",
+        STMT_FETCH => "Com_stmt_fetch",
+        _ => return None,
+    })
 }
 
 /// A connection during a turn.
@@ -226,6 +247,7 @@ impl Connection<'_> {
 
     fn end_answer(&self) -> Result<()> {
         self.session.await_mysql_client();
+        (self.peer.activity.usage.open_statements).set(self.prepared.statements.len() as u64);
         self.peer.limit_stalls(self.session);
         self.peer.out().sequence = 0;
         self.peer.end_answer()
@@ -240,6 +262,9 @@ impl Connection<'_> {
     fn handle(&mut self, request: &[u8]) -> Result<()> {
         let (&command, rest) = request.split_first().ok_or_else(malformed)?;
         let mut body = ParseBuf(rest);
+        if let Some(name) = counter_of(command) {
+            self.peer.activity.usage.count_request(name);
+        }
         if matches!(command, QUERY | STMT_EXECUTE | STMT_PREPARE) {
             aurora_memory::reserve(MESSAGE_COPIES * rest.len())?;
         }
@@ -257,8 +282,7 @@ impl Connection<'_> {
                 return Ok(());
             }
             STATISTICS => {
-                let [(_, threads), _, (_, uptime)] = self.session.status_values();
-                let text = format!("Uptime: {uptime}  Threads: {threads}");
+                let text = statistics(&self.place.server);
                 self.peer
                     .out()
                     .packet(|out| out.extend_from_slice(text.as_bytes()));
@@ -355,6 +379,7 @@ impl Connection<'_> {
             first_mysql_statement(if is_script { text } else { "" }, self.session.sql_mode());
         let (place, peer, mut next) = (self.place, self.peer, first.or(Some((text, ""))));
         while let Some((statement, rest)) = next {
+            peer.activity.usage.count_statement(statement);
             timed(place, peer, statement, || {
                 let outcome = self.start(statement, rest.is_empty())?;
                 // The statement may have changed the mode, which decides where a string ends.
@@ -579,6 +604,7 @@ impl Connection<'_> {
             statement.parameters(request, charset)?,
             statement.prepared.clone(),
         );
+        peer.activity.usage.count_statement(&prepared.text);
         timed(place, peer, &prepared.text, || {
             let start =
                 |session: &mut Session| session.start_prepared(&prepared, &parameters, peer);

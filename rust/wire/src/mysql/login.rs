@@ -1,5 +1,7 @@
 //! The start of a connection: the handshake, TLS, and the session's first settings.
 
+use std::sync::Arc;
+
 use aurora_datum::{Error, Result, SqlState, decode_text};
 use aurora_sql::{MYSQL_VERSION, Session};
 use bytes::BytesMut;
@@ -12,6 +14,7 @@ use mysql_common::proto::MySerialize;
 use super::answers::UTF8MB4;
 use super::packets::Peer;
 use super::password::{self, Challenge, Claim, SHA2};
+use super::status::View;
 use crate::incoming::{LOGIN_BYTES_MAX, violation};
 use crate::shared::{Level, Place, Shared};
 
@@ -176,7 +179,7 @@ impl Login {
             ("port", peer.socket.borrow().port().to_string()),
         ];
         session.set_binary_log(backend.binlog.clone());
-        session.describe_server(server.started_us, &variables)?;
+        session.describe_server(Arc::new(View::of(place)), &variables)?;
         if self.capabilities.contains(Can::CLIENT_FOUND_ROWS) {
             session.count_found_rows();
         }

@@ -8,6 +8,7 @@
 //! | `exact` | the values of a dump |
 //! | `statement` | a prepared statement, and its parameters |
 //! | `password` | checks a client's answer to the challenge |
+//! | `status` | what a session learns of its server |
 //! | `login` | the handshake, TLS, and the start of a session |
 //! | `replica` | sends the binary log |
 //! | `upload` | receives the file of `LOAD DATA LOCAL` |
@@ -22,6 +23,7 @@ mod password;
 mod replica;
 mod rows;
 mod statement;
+mod status;
 mod upload;
 
 pub(crate) use connection::State;

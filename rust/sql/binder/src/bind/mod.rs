@@ -160,6 +160,8 @@ struct Binder<'a> {
     passed: SlotSet,
     /// For each table that a query names: the index of its entry in `needs`, and the slots of its columns.
     scanned: Vec<(usize, Vec<Slot>)>,
+    /// The slots of the columns of MySQL's catalog that have the sizes of tables.
+    table_sizes: Vec<Slot>,
     /// The fields of the records in slots, where they are known.
     records: FxHashMap<Slot, std::rc::Rc<user_types::Layout>>,
     /// The column names of the scalar subqueries, by the address of their trees.

@@ -16,11 +16,12 @@ use aurora_sql_catalog::{
 use aurora_sql_plan::{Access, Expr, Plan, Scan, SetCall, Slot};
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::{Dialect, Privileges, name_parts, parse_query};
+use aurora_sql_system::mysql::{SIZE_COLUMNS, guarded_name, system_table};
 use rustc_hash::FxHashMap;
 use sqlparser::ast;
 
 use crate::bind::expr::literal::text_constant;
-use crate::bind::from::show::mark_exact_name;
+use crate::bind::from::show::shape_catalog_column;
 use crate::bind::function::resolve;
 use crate::bind::scope::{Clause, Column, row_of, set_base};
 use crate::bind::{Binder, Rows, mysql};
@@ -225,11 +226,20 @@ impl<'a> Binder<'a> {
             Some(self.depend_on(table)?)
         } else {
             self.assumed.push((name.stored(), None));
-            self.names()?
-                .objects
+            let (objects, is_mysql) = (
+                &self.names()?.objects,
+                self.is_mysql() || self.is_in_mysql_view(),
+            );
+            let built_in = || {
+                system_table(objects, name)
+                    .filter(|_| is_mysql)
+                    .map(Found::System)
+            };
+            objects
                 .named(name)
                 .cloned()
                 .map(Found::Object)
+                .or_else(built_in)
         })
     }
 
@@ -358,6 +368,11 @@ impl<'a> Binder<'a> {
             Found::System(function) if aurora_sql_system::has_passwords(function.name) => {
                 self.need_passwords()
             }
+            Found::System(function) => {
+                if let Some(name) = guarded_name(function) {
+                    self.need_system_table(name);
+                }
+            }
             _ => {}
         }
     }
@@ -406,7 +421,12 @@ impl<'a> Binder<'a> {
                 self.needs.call_finder = Some(super::function::calls::find_calls);
                 let mut rows = self.function_rows(function, Vec::new(), alias);
                 table_oid = rows.columns.pop_if(|last| last.name == "tableoid");
-                rows.columns.iter_mut().for_each(mark_exact_name);
+                rows.columns.iter_mut().for_each(shape_catalog_column);
+                let sizes = rows
+                    .columns
+                    .iter()
+                    .filter(|of| SIZE_COLUMNS.contains(&of.name.as_str()));
+                self.table_sizes.extend(sizes.map(|of| of.slot));
                 (rows, Used::System)
             }
         };

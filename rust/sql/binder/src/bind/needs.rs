@@ -78,7 +78,7 @@ impl Binder<'_> {
         // A `ctid` has the row's key and a checksum of all its values, which a view may be meant to hide.
         let need = |table: Arc<SqlTable>| Need::new(table.guarded(), Privileges::SELECT);
         (self.needs.privileges).extend(self.shown_ctid_of.drain(..).map(need));
-        if self.scanned.is_empty() {
+        if self.scanned.is_empty() && self.table_sizes.is_empty() {
             return;
         }
         let read = match action {
@@ -89,6 +89,8 @@ impl Binder<'_> {
                 read
             }
         };
+        self.needs.skips_table_sizes = !self.table_sizes.is_empty()
+            && !self.table_sizes.iter().any(|slot| read.contains(slot));
         for (need, slots) in self.scanned.drain(..) {
             let positions = (0..slots.len()).filter(|position| read.contains(&slots[*position]));
             let need = &mut self.needs.privileges[need];
@@ -186,6 +188,11 @@ impl Binder<'_> {
 
     pub(super) fn need_passwords(&mut self) {
         self.needs.password_reads.push(self.view());
+    }
+
+    pub(super) fn need_system_table(&mut self, name: FullName) {
+        let view = self.view();
+        self.needs.system_reads.push((name, view));
     }
 
     /// Naming a relation needs USAGE on its schema, and in another database the right to connect to that.

@@ -20,7 +20,7 @@ use super::identity::Identity;
 use super::members::column_with_id;
 use super::membership::Actor;
 use super::mysql::{LOCK_TABLES, Scope, no_definer};
-use super::names::{ADMIN, FullName, MAINTENANCE_DATABASE, User};
+use super::names::{ADMIN, FullName, MAINTENANCE_DATABASE, MYSQL_DATABASE, User};
 use super::objects::{Objects, denied};
 use super::policies::Policy;
 use super::predefined::{DATABASE_OWNER, READ_ALL_DATA, READ_PAST, SIGNAL_BACKEND};
@@ -264,6 +264,25 @@ impl<'a, W: Waiter> Authority<'a, W> {
             needs.password_reads.iter().all(may_read_passwords),
             "permission denied for table pg_authid; it needs a superuser",
         )?;
+        for (name, view) in &needs.system_reads {
+            let role = self.actor(*view);
+            // The accounts of the past have passwords that may have been changed for a reason.
+            let is_allowed = match is_time_travel && name.database == MYSQL_DATABASE {
+                true => may_read_passwords(view),
+                false => self.objects.may_read_system_table(role, name),
+            };
+            let (privilege, number) = if name.schema.is_empty() {
+                ("PROCESS", 1227)
+            } else {
+                ("SELECT", 1142)
+            };
+            let FullName { database, name, .. } = name;
+            permit_if(
+                is_allowed,
+                format_args!("Access denied; you need {privilege} to read {database}.{name}"),
+            )
+            .map_err(|error| error.mysql(number))?;
+        }
         for need in &needs.privileges {
             if !is_time_travel
                 && self.is_superuser

@@ -170,6 +170,10 @@ pub struct Needs {
     pub xmin_of: Vec<ObjectId>,
     /// For each read of the password verifiers, the view that reads them, if any.
     pub password_reads: Vec<Option<u32>>,
+    /// The guarded relations of MySQL's built-in databases that it reads, each with the view that does, if any.
+    pub system_reads: Vec<(FullName, Option<u32>)>,
+    /// Whether it is known to read no size of a table from MySQL's catalog.
+    pub skips_table_sizes: bool,
     /// Set if it reads the catalog.
     pub call_finder: Option<CallFinder>,
     /// The roles in the state for which the plan is valid.

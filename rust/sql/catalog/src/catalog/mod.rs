@@ -64,8 +64,8 @@ pub use membership::{Actor, Roles};
 pub use multimap::{Multimap, hash_of};
 pub use names::{
     ADMIN, AccessPaths, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE,
-    MYSQL_DATABASE, PG_CATALOG, PUBLIC, SearchPath, USER, User, generated_name, is_system_schema,
-    short_name,
+    MYSQL_DATABASE, PERFORMANCE_SCHEMA, PG_CATALOG, PUBLIC, SearchPath, USER, User, generated_name,
+    is_system_schema, short_name,
 };
 pub use object_edits::{ObjectEdit, ObjectEdits, write_objects};
 pub use object_reads::ObjectStates;

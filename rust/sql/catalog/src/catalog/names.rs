@@ -18,6 +18,8 @@ pub const DEFAULT_DATABASE: &str = "aurora";
 pub const MAINTENANCE_DATABASE: &str = "postgres";
 /// MySQL's own database. It is empty here, but `mysqldump --all-databases` silently dumps nothing unless it is listed.
 pub const MYSQL_DATABASE: &str = "mysql";
+/// Another of its built-in databases.
+pub const PERFORMANCE_SCHEMA: &str = "performance_schema";
 pub const PUBLIC: &str = "public";
 pub const PG_CATALOG: &str = "pg_catalog";
 pub const INFORMATION_SCHEMA: &str = "information_schema";

@@ -19,7 +19,7 @@ use super::guarded::Guarded;
 use super::mysql::{Collation, MySqlType};
 use super::names::{
     ADMIN, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE, MYSQL_DATABASE,
-    PG_CATALOG, PUBLIC, SearchPath, USER, User, is_system_schema,
+    PERFORMANCE_SCHEMA, PG_CATALOG, PUBLIC, SearchPath, USER, User, is_system_schema,
 };
 pub use super::object_set::Objects;
 use super::predefined;
@@ -467,12 +467,17 @@ impl Objects {
             .collect()
     }
 
+    /// Whether a name stands for MySQL's `mysql` or `performance_schema`. A stored database of that name hides it.
+    pub fn is_built_in_database(&self, name: &str) -> bool {
+        matches!(name, MYSQL_DATABASE | PERFORMANCE_SCHEMA) && self.schema(name, "").is_none()
+    }
+
     /// Refuses a path whose database does not exist. Each dialect has some that are not stored.
     pub fn check_database(&self, path: &SearchPath) -> Result<()> {
         let is_built_in = match path.dialect {
             Dialect::Postgres => path.database == MAINTENANCE_DATABASE,
             Dialect::MySql => {
-                path.database == MYSQL_DATABASE
+                self.is_built_in_database(&path.database)
                     || path.database.eq_ignore_ascii_case(INFORMATION_SCHEMA)
             }
         };

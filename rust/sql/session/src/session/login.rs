@@ -267,14 +267,13 @@ impl Session {
                 }
             });
             if connections.count() > limit as usize {
-                return fail(
-                    SqlState::TOO_MANY_CONNECTIONS,
-                    format!(
-                        "too many connections for {} \"{}\"",
-                        holder.kind(),
-                        holder.name.last()
-                    ),
+                let message = format!(
+                    "too many connections for {} \"{}\"",
+                    holder.kind(),
+                    holder.name.last()
                 );
+                let error = aurora_datum::Error::new(SqlState::TOO_MANY_CONNECTIONS, message);
+                return Err(error.mysql(if holder.oid == role { 1226 } else { 1040 }));
             }
         }
         Ok(())

@@ -17,6 +17,7 @@ use rustc_hash::FxHashMap;
 use super::claims::Claims;
 use super::counters::{Counters, Event};
 use super::statement_stats::StatementStats;
+use super::usage::Usage;
 
 /// The most bytes of a statement that are shown.
 const QUERY_BYTES_MAX: usize = 1024;
@@ -158,6 +159,8 @@ pub struct Activity {
     pub waits: Arc<WaitSlot>,
     /// Set at the login.
     pub transport: OnceLock<Transport>,
+    /// What it has sent, run and waited for.
+    pub usage: Usage,
     /// The id of its last transaction that may take locks.
     transaction: AtomicU64,
     signal: AtomicU8,
@@ -179,6 +182,7 @@ impl Activity {
             }),
             waits: Arc::default(),
             transport: OnceLock::new(),
+            usage: Usage::default(),
             transaction: AtomicU64::new(0),
             signal: AtomicU8::new(0),
             wake: Box::new(wake),

@@ -41,6 +41,15 @@ impl Counted {
         Counted::Database(hash_of(name))
     }
 
+    /// The entry that takes over the counts of all removed objects of its kind.
+    fn heir(self) -> Counted {
+        match self {
+            Counted::Table(_) => Counted::Table(u64::MAX),
+            Counted::Index(..) => Counted::Index(u64::MAX, None),
+            _ => Counted::Database(u64::MAX),
+        }
+    }
+
     /// A table's primary key and its other indexes.
     pub fn indexes(table: &Table) -> impl Iterator<Item = Counted> {
         let names = table.indexes.iter().map(|index| Some(index.name()));
@@ -205,8 +214,26 @@ impl Counters {
     /// Resets the counts of all other objects.
     pub fn retain(&self, is_kept: &dyn Fn(&Counted) -> bool) {
         for mut entries in self.each_shard() {
-            entries.retain(|of, _| is_kept(of));
+            let removed =
+                Vec::from_iter(entries.extract_if(|of, _| *of != of.heir() && !is_kept(of)));
+            for (of, counts) in removed {
+                let sums = entries.entry(of.heir()).or_default();
+                for (sum, count) in sums.iter_mut().zip(counts) {
+                    *sum = sum.wrapping_add(count);
+                }
+            }
         }
+    }
+
+    /// The sum over all objects of a kind. It includes those that were dropped or reset, so it never falls.
+    pub fn total(&self, is_of_kind: fn(&Counted) -> bool, event: Event) -> u64 {
+        let sums = self.each_shard().map(|entries| {
+            let wanted = entries.iter().filter(|(of, _)| is_of_kind(of));
+            wanted
+                .map(|(_, counts)| counts[event as usize])
+                .sum::<u64>()
+        });
+        sums.sum()
     }
 
     #[inline]

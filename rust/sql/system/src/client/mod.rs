@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `usage` | what a connection has sent, run and waited for |
 //! | `activity` | what each connection is doing, and signals to it |
 //! | `counters` | the scans and writes of each table |
 //! | `statement_stats` | the calls, times and rows of each kind of statement |
@@ -19,6 +20,7 @@ mod exports;
 mod mysql;
 mod outbox;
 mod statement_stats;
+mod usage;
 
 use std::any::Any;
 use std::collections::VecDeque;
@@ -45,6 +47,8 @@ pub use statement_stats::{
     Entry, FinishedStatement, Sample, StatementKey, count_statements_of_thread,
 };
 pub(crate) use statement_stats::{StatementStats, Times};
+pub(crate) use usage::command_names;
+pub use usage::{ServerView, Usage};
 
 /// Notices wait for the end of their statement. Once they have so many bytes, further ones are dropped.
 const NOTICE_BYTES_MAX: usize = 8 << 20;
@@ -188,6 +192,8 @@ pub struct FetchedRow {
 pub struct SessionState {
     /// Set for a client on the network.
     pub activity: OnceLock<Arc<Activity>>,
+    /// Set for such a client of MySQL's protocol.
+    pub server: OnceLock<Arc<dyn ServerView>>,
     pub assignments: Mutex<Vec<Assignment>>,
     pub advisory_locks: Mutex<AdvisoryLocks>,
     /// The lock group of its transactions. Set by its first advisory lock that outlives a transaction.

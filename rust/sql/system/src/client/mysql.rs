@@ -117,6 +117,8 @@ pub struct MySqlState {
     pub current: Diagnostics,
     /// Those of the statement before it.
     pub previous: Diagnostics,
+    /// Whether `autocommit` is off. The session has the setting itself, and keeps this copy for `@@autocommit`.
+    pub commits_by_hand: bool,
     pub last_insert_id: u64,
     pub row_count: i64,
     pub found_rows: u64,

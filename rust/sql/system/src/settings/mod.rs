@@ -21,7 +21,9 @@ use aurora_sql_catalog::{Identity, SearchPath};
 pub use audit::refusal_reason;
 pub use definitions::{Definition, IDENTITY, canonical_name};
 pub(crate) use mysql::MySqlSettings;
-pub use mysql::{LoggedSettings, MYSQL_VERSION, SystemVariable, TableLock, unsigned};
+pub use mysql::{
+    AURORA_VERSION, LoggedSettings, MYSQL_VERSION, SystemVariable, TableLock, unsigned,
+};
 pub use values::parse_number;
 
 use crate::client::{Activities, Notice, SessionState};

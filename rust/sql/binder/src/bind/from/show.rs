@@ -1,25 +1,35 @@
 //! The functions that stand for MySQL's SHOW. Some names of their columns depend on the session and on the catalog.
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Datum, Result, Type};
 use aurora_sql_catalog::Object;
 use aurora_sql_catalog::mysql::Collation;
 use aurora_sql_plan::{Expr, ExprKind, Firmness};
 use aurora_sql_syntax::mysql::AccountName;
 use aurora_sql_syntax::{Dialect, refuse};
-use aurora_sql_system::mysql::show_relation;
+use aurora_sql_system::mysql::{is_information_view, show_relation};
 
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows};
 
-/// In MySQL's catalog only the names of databases and tables keep their case in comparisons.
-pub(crate) fn mark_exact_name(column: &mut Column) {
+/// In MySQL's catalog only the names of databases, tables and accounts keep their case in comparisons. Its measurements
+/// keep their fractions.
+pub(crate) fn shape_catalog_column(column: &mut Column) {
     let name = column.name.as_str();
     let is_exact = name.ends_with("_SCHEMA")
         || name.ends_with("TABLE_NAME")
         || matches!(
             name,
             "SCHEMA_NAME" | "Database" | "Tables_in_" | "Table" | "Name"
+        )
+        || matches!(
+            name,
+            "User" | "Db" | "Table_name" | "FROM_USER" | "TO_USER" | "DEFAULT_ROLE_USER"
         );
+    match column.ty {
+        Type::Float8 => column.shape.scale = None,
+        Type::TimestampTz if name == "LAST_UPDATE_TIMESTAMP" => column.shape.scale = Some(6),
+        _ => {}
+    }
     if is_exact {
         (column.shape.text_collation, column.shape.firmness) =
             (Collation::CATALOG_NAMES, Firmness::Column);
@@ -27,13 +37,12 @@ pub(crate) fn mark_exact_name(column: &mut Column) {
 }
 
 impl Binder<'_> {
-    /// The name of the column of MySQL's `information_schema` that a value repeats. A result has it in upper case.
+    /// The name of the column of a view in MySQL's `information_schema` that a value repeats. A result has it in upper case.
     pub(crate) fn catalog_name(&self, value: &Expr) -> Option<String> {
         let slot = value.as_slot()?;
-        let mut relations = self
-            .uses
-            .iter()
-            .filter(|(used, _)| used.name.schema.is_empty());
+        let mut relations = self.uses.iter().filter(|(used, _)| {
+            used.name.schema.is_empty() && is_information_view(&used.name.name)
+        });
         relations.find_map(|(used, slots)| {
             let column = used
                 .columns
@@ -44,9 +53,9 @@ impl Binder<'_> {
 
     /// Returns `None` for any other function.
     pub(crate) fn shown(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Rows>> {
-        let names = self
-            .names
-            .filter(|names| names.path.dialect == Dialect::MySql);
+        // A SHOW checks the privileges of the session, which a view must not borrow from its reader.
+        let names = (self.names)
+            .filter(|names| names.path.dialect == Dialect::MySql && self.views.is_empty());
         let (Some(names), Some(mut function)) = (names, show_relation(name)) else {
             return Ok(None);
         };
@@ -79,15 +88,16 @@ impl Binder<'_> {
             .map(|text| format!(" ({text})"))
             .unwrap_or_default();
         for column in &mut rows.columns {
-            mark_exact_name(column);
+            shape_catalog_column(column);
             column.name = match &*column.name {
                 "Tables_in_" => format!(
                     "Tables_in_{}{pattern}",
                     database.as_ref().unwrap_or(&names.path.database)
                 ),
                 "Database" => format!("Database{pattern}"),
-                "Grants-for-" => format!(
-                    "Grants for {}",
+                start @ ("Grants-for-" | "CREATE-USER-for-") => format!(
+                    "{}{}",
+                    start.replace('-', " "),
                     AccountName::of_role(table.as_deref().unwrap_or(&names.path.user.name))
                         .unquoted()
                 ),

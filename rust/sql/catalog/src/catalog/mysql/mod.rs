@@ -51,7 +51,7 @@ pub use extended::column_to_extend;
 pub use field::DeclaredField;
 pub use grants::{CHANGES, Granted, LOCK_TABLES, MySqlGrant, MySqlGrants, Scope};
 pub use logged::{StoredColumn, is_like_myisam, namespace_in, object_in};
-pub use names::no_table;
+pub use names::{no_table, no_target};
 pub use patterns::escaped;
 pub use portable::{is_portable, portable_name};
 pub use privileges::{

@@ -57,6 +57,18 @@ impl Objects {
     }
 }
 
+/// The same as [`no_table`], for a statement that would create or change the object.
+pub fn no_target(objects: &Objects, name: &FullName) -> Error {
+    if !objects.is_built_in_database(&name.database) {
+        return no_table(objects, name);
+    }
+    let message = format!(
+        "Database '{}' is built in, and cannot be changed; use another database",
+        name.database
+    );
+    Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1044)
+}
+
 /// The error for a table that does not exist, or whose database does not.
 pub fn no_table(objects: &Objects, name: &FullName) -> Error {
     let FullName {
@@ -69,7 +81,8 @@ pub fn no_table(objects: &Objects, name: &FullName) -> Error {
     } else if schema.is_empty() {
         let message = format!("Unknown table '{table}' in {database}");
         Error::new(SqlState::UNDEFINED_TABLE, message).mysql(1109)
-    } else if objects.named(&name.sibling("")).is_none() {
+    } else if objects.named(&name.sibling("")).is_none() && !objects.is_built_in_database(database)
+    {
         Error::new(
             SqlState::INVALID_CATALOG_NAME,
             format!("Unknown database '{database}'"),

@@ -8,7 +8,9 @@ use aurora_sql_syntax::{Privileges, Securable};
 
 use super::grants::{Granted, LOCK_TABLES, MySqlGrant, Scope};
 use super::notes;
-use crate::catalog::{Actor, EVERYONE, Grant, Guarded, Object, Objects, Rights, Role, SqlColumn};
+use crate::catalog::{
+    Actor, EVERYONE, FullName, Grant, Guarded, Object, Objects, Rights, Role, SqlColumn,
+};
 
 pub const GRANT_OPTION: &str = "GRANT OPTION";
 
@@ -129,6 +131,14 @@ impl Objects {
     ) -> bool {
         let actor = actor.into();
         self.is_superuser(actor) || self.has_grant(actor, scope, |grant| grant.has(privilege))
+    }
+
+    /// Whether a role may read a guarded relation of a built-in database. Those of `information_schema` need PROCESS.
+    pub fn may_read_system_table(&self, actor: Actor<'_>, name: &FullName) -> bool {
+        match name.schema.is_empty() {
+            true => self.allows_at(actor, &Scope::default(), "PROCESS"),
+            false => self.allows_at(actor, &Scope::of_object(Granted::Table, name), "SELECT"),
+        }
     }
 
     /// Whether one of MySQL's grants gives a role one of these privileges on an object.

@@ -191,6 +191,10 @@ impl MySqlType {
             } => return numeric(precision, scale),
             MySqlType::Float { .. } => Type::Float4,
             MySqlType::Double { .. } => Type::Float8,
+            // SQL has no text of length 0, so a check enforces that.
+            MySqlType::Char(0) | MySqlType::Varchar(0) => {
+                return (Type::Varchar, Modifier::Length(1));
+            }
             MySqlType::Char(length) => return (Type::Char, Modifier::Length(length)),
             MySqlType::Varchar(length) => return (Type::Varchar, Modifier::Length(length)),
             MySqlType::Text(_) | MySqlType::Enum(_) | MySqlType::Set(_) => Type::Text,

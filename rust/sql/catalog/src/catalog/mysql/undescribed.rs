@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use aurora_datum::{Error, SqlState};
 
-use crate::catalog::{FullName, MYSQL_DATABASE, ObjectBody, Objects, PUBLIC};
+use crate::catalog::{FullName, ObjectBody, Objects, PUBLIC};
 
 /// The table in which MySQL keeps its accounts.
 pub const ACCOUNTS: &str = "user";
@@ -17,12 +17,6 @@ pub fn not_in_mysql(kind: impl Display, name: &FullName, lack: &str) -> Error {
 
 /// The error for a name that stands in for something in a complete list of tables.
 pub(super) fn omitted_object(objects: &Objects, name: &FullName) -> Option<Error> {
-    if name.database == MYSQL_DATABASE && name.name == ACCOUNTS {
-        let message = "Table 'mysql.user' doesn't exist, so a dump carries the accounts only with the definition of \
-            the database mysql, and only if they have no attributes or rights of PostgreSQL's dialect; dump them with \
-            pg_dumpall --globals-only, or copy the cluster with a backup";
-        return Some(Error::new(SqlState::UNDEFINED_TABLE, message));
-    }
     if let Some(ObjectBody::Sequence(..)) = objects.named(name).map(|of| &of.body) {
         return Some(not_in_mysql("sequence", name, "sequences"));
     }

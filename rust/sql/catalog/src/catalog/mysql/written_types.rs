@@ -103,9 +103,6 @@ fn other_type(note: Lenience<'_>, def: &ColumnDefinition, charset: Charset) -> R
         _ => return malformed(def),
     };
     Ok(match (name, argument) {
-        ("char" | "varchar", Some(0)) => {
-            return Err(Error::unsupported("a text column of length 0"));
-        }
         ("char" | "binary", Some(256..)) => return too_big(def, 1074, "length", 255),
         ("char" | "binary", _) if is_bytes => MySqlType::Binary(argument.unwrap_or(1) as u32),
         ("char", _) => MySqlType::Char(argument.unwrap_or(1) as u32),

@@ -106,7 +106,9 @@ impl Evaluator {
     #[inline]
     pub fn check_privileges(&self, statement: &Arc<Statement>, host: &dyn Host) -> Result<()> {
         let needs = &statement.needs;
-        if needs.privileges.is_empty() && needs.extension_calls.is_empty()
+        if needs.privileges.is_empty()
+            && needs.extension_calls.is_empty()
+            && needs.system_reads.is_empty()
             || self.0.settings.identity.is_admin()
                 && !needs.borrows_rights()
                 && self.0.settings.read_at.is_empty()

@@ -125,7 +125,7 @@ fn newest_commit_time(env: &Env<'_, '_>) -> Result<Datum> {
 }
 
 /// The holders of the locks on tables and of this instance's advisory locks, and all waiters.
-fn read_locks(env: &Env<'_, '_>) -> Result<Locks> {
+pub(super) fn read_locks(env: &Env<'_, '_>) -> Result<Locks> {
     // A replica's sessions take no locks, and it must answer while there is no writer.
     if is_replica(env)? {
         return Ok(Locks::default());

@@ -6,7 +6,7 @@ use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::{LockMode, LockWaitPolicy};
 use aurora_sql_syntax::mysql::AccountName;
 use aurora_sql_system::client::MySqlState;
-use aurora_sql_system::settings::MYSQL_VERSION;
+use aurora_sql_system::settings::{AURORA_VERSION, MYSQL_VERSION};
 
 use super::call::{Scalar, integer, optional, text};
 use super::session::{connection_id, session, sleep};
@@ -20,6 +20,7 @@ const LOCK_NAME_CHARS_MAX: usize = 64;
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("mysql_version() text stable", |_, _| Ok(Datum::text(MYSQL_VERSION))),
+    ("mysql_aurora_version() text stable", |_, _| Ok(Datum::text(AURORA_VERSION))),
     ("mysql_database() text stable", database),
     ("mysql_schema() text stable", database),
     ("mysql_user() text stable", user),

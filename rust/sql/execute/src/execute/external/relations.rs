@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Function, Result, RowIter};
-use aurora_sql_catalog::error::OrSql;
 use aurora_sql_plan::{Expr, Lookup, LookupTest};
 use aurora_sql_system::mysql::{FIRST_MYSQL_RELATION, Listing};
 use aurora_sql_system::{Directory, Family, Kept, Rows, Sought};
@@ -176,23 +175,27 @@ fn shown(env: &mut Env<'_, '_>, number: usize, arguments: &[Datum]) -> Result<Ro
     )
 }
 
-/// The rows of a relation of MySQL's `information_schema`, or with arguments those of a SHOW.
+/// The rows of a relation of MySQL's built-in databases, or with arguments those of a SHOW.
 fn mysql_rows(
     env: &mut Env<'_, '_>,
     number: usize,
     arguments: &[Datum],
     among: Option<(&[Arc<Family>], &Sought)>,
 ) -> Result<Rows> {
-    let (objects, txn, waiter) = (env.objects()?, env.run.transaction()?, env.waiter);
+    let objects = env.objects()?;
+    let env = &*env;
     let given = |at: usize| arguments.get(at).filter(|argument| !argument.is_null());
     let listing = Listing {
         catalog: &env.catalog()?,
         objects,
         settings: &env.run.settings,
+        db: env.run.transaction()?.database(),
+        host: env.waiter.host,
         database: given(0).map(call::text),
         name: given(1).map(call::text),
         among,
-        next_auto_value: &|table| Ok(txn.database().peek_counter(waiter, table).or_sql()?.0),
+        wants_sizes: !arguments.is_empty() || !env.run.statement.needs.skips_table_sizes,
+        locks: &|| monitoring::read_locks(env),
     };
     aurora_sql_system::mysql::rows_of(number, &listing, given(2))
 }

@@ -1,7 +1,7 @@
 //! CREATE, ALTER and DROP DATABASE.
 
 use aurora_datum::Result;
-use aurora_sql_catalog::{DEFAULT_DATABASE, FullName, Guarded, MYSQL_DATABASE, Object};
+use aurora_sql_catalog::{DEFAULT_DATABASE, FullName, Guarded, Object};
 use aurora_sql_syntax::mysql::ddl::Encoding;
 
 use super::fault;
@@ -36,7 +36,8 @@ impl Ddl<'_> {
         collation_of(self, encoding)?;
         self.require_new_database(name)
             .map_err(|error| error.mysql(1044))?;
-        if name == MYSQL_DATABASE || self.newest_objects()?.named(&full).is_some() {
+        let objects = self.newest_objects()?;
+        if objects.is_built_in_database(name) || objects.named(&full).is_some() {
             let message = format!("Can't create database '{name}'; database exists");
             return self.unless_optional(is_optional, 1007, message);
         }

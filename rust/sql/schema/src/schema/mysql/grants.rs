@@ -14,6 +14,7 @@ use aurora_sql_syntax::mysql::ddl::programs::ProgramKind;
 use aurora_sql_syntax::mysql::ddl::{Grantees, Level};
 use aurora_sql_syntax::routines::routine_mark;
 use aurora_sql_syntax::{GrantTarget, Granting, Privileges, RoleName, Securable, refuse};
+use aurora_sql_system::mysql::system_table;
 
 use super::fault;
 use crate::schema::Ddl;
@@ -162,7 +163,8 @@ impl Ddl<'_> {
                     .map(|of| of.guarded());
                 let view = objects.named(&name).filter(|of| of.as_view().is_some());
                 let found = table.or_else(|| view.cloned().map(Guarded::Object));
-                if found.is_none() && !may_be_missing && !privileges.contains(&"CREATE") {
+                let exists = found.is_some() || system_table(&objects, &name).is_some();
+                if !exists && !may_be_missing && !privileges.contains(&"CREATE") {
                     return Err(no_table(&objects, &name));
                 }
                 (

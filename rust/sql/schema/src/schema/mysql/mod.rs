@@ -57,7 +57,7 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Attempt;
 use aurora_session::{Transaction, Waiter};
 use aurora_sql_catalog::error::OrSql;
-use aurora_sql_catalog::mysql::{Scope, no_table};
+use aurora_sql_catalog::mysql::{Scope, no_target};
 use aurora_sql_catalog::{Catalog, FullName, Guarded, PUBLIC, SearchPath, SqlTable};
 use aurora_sql_syntax::mysql::ddl::Statement;
 use aurora_sql_system::Directory;
@@ -246,7 +246,7 @@ impl Ddl<'_> {
                     1347,
                     format!("'{}.{}' is not BASE TABLE", name.database, name.name),
                 ),
-                None => no_table(&*self.objects()?, name),
+                None => no_target(&*self.objects()?, name),
             });
         }
         self.lock_checked(&stored, |table| {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Declared, Error, Result, Type, Volatility};
 use aurora_sql_catalog::error::{OrSql, mysql_code};
-use aurora_sql_catalog::mysql::no_table;
+use aurora_sql_catalog::mysql::no_target;
 use aurora_sql_catalog::routines::{StoredProgram, no_program};
 use aurora_sql_catalog::{
     EVERYONE, FullName, Guarded, Language, Object, ObjectBody, Parameter, Rights, Routine,
@@ -36,7 +36,7 @@ impl Ddl<'_> {
                 .lock(&format!("{}.programs", internal_name(schema.oid)))
                 .or_sql()?;
         } else if matches!(action, ProgramAction::Create(_)) {
-            return Err(no_table(&objects, &name));
+            return Err(no_target(&objects, &name));
         }
         let objects = self.newest_objects()?;
         if kind == ProgramKind::Trigger {

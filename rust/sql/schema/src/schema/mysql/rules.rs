@@ -69,6 +69,12 @@ fn part_bytes(part: &mut MySqlKeyPart, column: &Column) -> Result<u32> {
                 format!("BLOB/TEXT column '{name}' used in key specification without a key length");
             return fault(1170, message);
         }
+        None if length == Some(0) => {
+            return fault(
+                1167,
+                format!("column '{name}' has the length 0, and cannot be a part of a key"),
+            );
+        }
         Some(0) => return fault(1391, format!("Key part '{name}' length cannot be 0")),
         Some(_) if !column.ty.is_lob() && part.prefix == length => part.prefix = None,
         Some(bytes) if Some(bytes) == time_bytes(&column.ty) => part.prefix = None,

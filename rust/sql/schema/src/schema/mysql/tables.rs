@@ -6,7 +6,7 @@ use aurora_datum::{Error, Result};
 use aurora_engine::{Alter, Table};
 use aurora_sql_catalog::error::{OrSql, mysql_code};
 use aurora_sql_catalog::mysql::partitions::Partitioning;
-use aurora_sql_catalog::mysql::{Granted, Scope, no_table};
+use aurora_sql_catalog::mysql::{Granted, Scope, no_table, no_target};
 use aurora_sql_catalog::{Catalog, FullName, Guarded, SqlColumn, SqlTable, short_name};
 use aurora_sql_syntax::mysql::ddl::{Action, Maintenance, Member, Methods, Path, Source};
 use aurora_sql_syntax::{Privileges, refuse};
@@ -41,7 +41,7 @@ impl Ddl<'_> {
         let (objects, user) = (self.objects()?, self.settings.identity.current());
         let schema = objects
             .named(&name.sibling(""))
-            .ok_or_else(|| no_table(&objects, name))?;
+            .ok_or_else(|| no_target(&objects, name))?;
         let (authority, scope) = (self.authority()?, Scope::of_object(Granted::Table, name));
         let on = (&Guarded::Object(schema.clone()), &schema.rights);
         if let Some(lacking) = privileges

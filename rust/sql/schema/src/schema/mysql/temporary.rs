@@ -3,7 +3,7 @@
 use aurora_datum::Result;
 use aurora_engine::SchemaChange;
 use aurora_sql_catalog::error::OrSql;
-use aurora_sql_catalog::mysql::no_table;
+use aurora_sql_catalog::mysql::no_target;
 use aurora_sql_catalog::{FullName, Guarded};
 use aurora_sql_syntax::mysql::ddl::Path;
 
@@ -36,7 +36,7 @@ impl Ddl<'_> {
         let objects = self.objects()?;
         let database = objects
             .named(&FullName::new(&name.database, "", ""))
-            .ok_or_else(|| no_table(&objects, name))?;
+            .ok_or_else(|| no_target(&objects, name))?;
         self.require_mysql(
             &Guarded::Object(database.clone()),
             "CREATE TEMPORARY TABLES",

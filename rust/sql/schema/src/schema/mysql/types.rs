@@ -145,6 +145,9 @@ pub(super) fn limit(column: &SqlColumn, id: u16) -> Option<Expr> {
             };
             Some(call(function).compare(Comparison::Le, exact(size.bytes_max().into())))
         }
+        (MySqlType::Char(0) | MySqlType::Varchar(0), _) => {
+            Some(call(Function::Length).compare(Comparison::Eq, exact(0)))
+        }
         (MySqlType::Binary(length), _) => {
             Some(call(Function::Length).compare(Comparison::Eq, exact((*length).into())))
         }

@@ -22,9 +22,6 @@ pub struct TextRows {
 
 /// The binary log of a server. It is made in a layer above this crate.
 pub trait BinaryLog: Send + Sync {
-    /// The value of `log_bin` (`ON` or `OFF`), `server_id`, `server_uuid`, `gtid_mode`, `gtid_executed` or `gtid_purged`.
-    fn variable(&self, name: &str, host: &dyn Host) -> Result<String>;
-
     /// Answers a statement. The caller has checked the privileges.
     fn show(&self, statement: &BinlogStatement, host: &dyn Host) -> Result<TextRows>;
 }

@@ -7,7 +7,7 @@ use aurora_session::Host;
 use aurora_sql_catalog::mysql::Charset;
 use aurora_sql_catalog::{Identity, SearchPath};
 use aurora_sql_syntax::mysql::ddl::RoleChoice;
-use aurora_sql_system::client::{Activity, Signal};
+use aurora_sql_system::client::{Activity, ServerView, Signal};
 
 use super::BinaryLog;
 use crate::session::{Session, SqlDatabase};
@@ -52,14 +52,18 @@ impl Session {
         Ok(session)
     }
 
-    /// Tells the session about its server: when it started, and the values of some system variables.
-    pub fn describe_server(&mut self, started_us: i64, variables: &[(&str, String)]) -> Result<()> {
-        self.mysql.started_us = started_us;
+    /// Tells the session about its server, and the values of some system variables.
+    pub fn describe_server(
+        &mut self,
+        server: Arc<dyn ServerView>,
+        variables: &[(&str, String)],
+    ) -> Result<()> {
+        self.state.server.get_or_init(|| server);
         let settings = Arc::make_mut(&mut self.settings);
         (variables.iter()).try_for_each(|(name, value)| settings.set_mysql(name, value.clone()))
     }
 
-    /// Lets it answer the statements and variables about replication.
+    /// Lets it answer the statements about replication.
     pub fn set_binary_log(&mut self, log: Arc<dyn BinaryLog>) {
         self.mysql.binary_log = Some(log);
     }

@@ -3,10 +3,13 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use aurora_datum::{Datum, Result, SqlState, Type};
+use aurora_session::Via;
 use aurora_sql_catalog::error::mysql_code;
 use aurora_sql_catalog::mysql::mysql_name;
+use aurora_sql_catalog::present_objects;
 use aurora_sql_plan::OutputColumn;
 use aurora_sql_syntax::mysql::ddl::{Maintenance, Path, Statement};
+use aurora_sql_system::mysql::system_table;
 
 use super::running::streamed;
 use crate::session::schema_change::SchemaChange;
@@ -81,7 +84,11 @@ impl Session {
             operation.clone(),
             vec![table.clone()],
         )));
+        let objects = present_objects(&self.database.db, None, Via(request.host))?;
+        let is_built_in = system_table(&objects, &self.settings.path.mysql_name(table)?).is_some();
         match operation {
+            // Its rows are computed, so it has no statistics.
+            _ if is_built_in => _ = self.checksum(request, table)?,
             // Every page that is read from storage has its checksum verified.
             Maintenance::Check | Maintenance::Repair => _ = self.checksum(request, table)?,
             Maintenance::Partitions(inner, _)

@@ -44,8 +44,6 @@ pub use running::Summary;
 #[derive(Default)]
 pub(super) struct MySqlParts {
     binary_log: Option<Arc<dyn BinaryLog>>,
-    /// When its server started, in microseconds since 1970.
-    started_us: i64,
     /// Whether its table locks are those of `FLUSH TABLES WITH READ LOCK`.
     locks_all: bool,
     results: Vec<CallResult>,

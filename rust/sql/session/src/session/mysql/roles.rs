@@ -37,10 +37,13 @@ impl Session {
             objects: catalog.objects()?.0,
             catalog: &catalog,
             settings: &self.settings,
+            db: &self.database.db,
+            host,
             database: None,
             name: None,
             among: None,
-            next_auto_value: &|_| Ok(0),
+            wants_sizes: false,
+            locks: &|| Ok(Default::default()),
         };
         listing.check_access(database)
     }

@@ -110,6 +110,7 @@ impl Session {
     pub(super) fn clear_diagnostics(&self) {
         let mut state = self.state.mysql.lock();
         state.previous = std::mem::take(&mut state.current);
+        state.commits_by_hand = !self.autocommit;
     }
 
     /// Ends a statement whose rows were read.

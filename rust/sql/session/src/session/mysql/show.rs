@@ -3,17 +3,14 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, Type};
-use aurora_runtime::wall_us;
 use aurora_session::Host;
 use aurora_sql_plan::OutputColumn;
 use aurora_sql_syntax::mysql::{BinlogStatement, Shown};
-use aurora_sql_system::client::without_passwords;
-use aurora_sql_system::settings::SystemVariable;
+use aurora_sql_system::mysql::process_list;
 
 use super::TextRows;
-use crate::session::{Outcome, Parameter, Request, Session};
+use crate::session::{Outcome, Request, Session};
 
-const SECOND_US: i64 = 1_000_000;
 /// The characters of a statement that `SHOW PROCESSLIST` shows without `FULL`.
 const INFO_CHARS: usize = 100;
 
@@ -23,27 +20,11 @@ impl Session {
             Shown::Variables {
                 is_global,
                 condition,
-            } => {
-                let all = SystemVariable::all();
-                let value =
-                    |session: &Session, at: usize| session.text_of(&all[at], *is_global, host);
-                self.named_values(
-                    all.iter().map(|variable| variable.name),
-                    &value,
-                    condition.as_deref(),
-                    host,
-                )?
-            }
-            Shown::Status { condition } => {
-                let all = self.status_values();
-                let value = |_: &Session, at: usize| Ok(all[at].1.to_string());
-                self.named_values(
-                    all.iter().map(|(name, _)| *name),
-                    &value,
-                    condition.as_deref(),
-                    host,
-                )?
-            }
+            } => return self.named_values("variables", *is_global, condition.as_deref(), host),
+            Shown::Status {
+                is_global,
+                condition,
+            } => return self.named_values("status", *is_global, condition.as_deref(), host),
             &Shown::Warnings {
                 only_errors,
                 offset,
@@ -105,42 +86,17 @@ impl Session {
     }
 
     /// The names and values for which a condition holds.
-    fn named_values<'n>(
+    fn named_values(
         &mut self,
-        names: impl Iterator<Item = &'n str>,
-        value_at: &dyn Fn(&Session, usize) -> Result<String>,
+        kind: &str,
+        is_global: bool,
         condition: Option<&str>,
         host: &dyn Host,
-    ) -> Result<TextRows> {
-        let test = condition.map(|test| {
-            format!("SELECT 1 FROM (SELECT ? AS Variable_name, ? AS Value) AS t WHERE {test}")
-        });
-        let mut rows = Vec::new();
-        for (at, name) in names.enumerate() {
-            let row = vec![Datum::text(name), Datum::text(value_at(self, at)?)];
-            let parameters: Vec<_> = row.iter().cloned().map(Parameter::text).collect();
-            let found = test
-                .as_ref()
-                .map(|test| self.fetch_mysql(Request::new(test, &parameters, host)));
-            if found.transpose()?.is_none_or(|found| found.fetched() > 0) {
-                rows.push(row);
-            }
-        }
-        let columns = vec![("Variable_name", Type::Text), ("Value", Type::Text)];
-        Ok(TextRows { columns, rows })
-    }
-
-    /// The counters of `SHOW STATUS`.
-    pub fn status_values(&self) -> [(&'static str, i64); 3] {
-        let all = self.connections();
-        let running = all
-            .iter()
-            .filter(|activity| activity.progress.lock().state == "active");
-        [
-            ("Threads_connected", all.len() as i64),
-            ("Threads_running", running.count() as i64),
-            ("Uptime", (wall_us() - self.mysql.started_us) / SECOND_US),
-        ]
+    ) -> Result<Outcome> {
+        let scope = if is_global { "global" } else { "session" };
+        let test = condition.unwrap_or("TRUE");
+        let query = format!("SELECT * FROM `show {scope} {kind}`(NULL, NULL, NULL) WHERE {test}");
+        self.fetch_mysql(Request::new(&query, &[], host))
     }
 
     /// The warnings of the previous statement, and their number. They stay for the next statement.
@@ -171,41 +127,7 @@ impl Session {
     }
 
     fn processes(&self, info_chars: usize) -> TextRows {
-        let (sees_all, reader) = (
-            self.has_privilege("PROCESS"),
-            self.settings.identity.current().oid,
-        );
-        let mut rows = Vec::new();
-        for activity in self.connections() {
-            let of = activity.progress.lock().clone();
-            let is_active = of.state == "active";
-            let info = || {
-                without_passwords(&of.query)
-                    .chars()
-                    .take(info_chars)
-                    .collect::<String>()
-            };
-            if sees_all || of.user_oid == reader {
-                rows.push(vec![
-                    Datum::Int(activity.id.into()),
-                    Datum::text(&*of.user),
-                    Datum::text(format!("{}:{}", activity.host(), activity.peer.port())),
-                    if of.database.is_empty() {
-                        Datum::Null
-                    } else {
-                        Datum::text(&*of.database)
-                    },
-                    Datum::text(if is_active { "Query" } else { "Sleep" }),
-                    Datum::Int((wall_us() - of.changed_us.max(activity.connected_us)) / SECOND_US),
-                    Datum::text(if is_active { "executing" } else { "" }),
-                    if is_active {
-                        Datum::text(info())
-                    } else {
-                        Datum::Null
-                    },
-                ]);
-            }
-        }
+        let rows = process_list(&self.settings, self.has_privilege("PROCESS"), info_chars);
         let columns = vec![
             ("Id", Type::Int8),
             ("User", Type::Text),

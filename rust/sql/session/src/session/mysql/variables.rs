@@ -8,19 +8,9 @@ use aurora_sql_catalog::mysql::Collation;
 use aurora_sql_syntax::mysql::{
     Given, Scope, Variable, for_variables, of_expressions, placeholder_count, variables_in,
 };
-use aurora_sql_system::client::MySqlState;
 use aurora_sql_system::settings::{Settings, SystemVariable, unsigned};
 
 use crate::session::{Outcome, Parameter, Request, Session};
-
-const OF_BINARY_LOG: [&str; 6] = [
-    "log_bin",
-    "server_id",
-    "server_uuid",
-    "gtid_mode",
-    "gtid_executed",
-    "gtid_purged",
-];
 
 /// The caller of a function or a trigger gets back its own values of these.
 const ENDING_WITH_PROGRAM: [&str; 9] = [
@@ -90,11 +80,19 @@ impl Session {
             return Ok(self.user_value(name));
         }
         let variable = SystemVariable::named(name)?;
-        if *scope == Scope::Session && variable.is_global() && name != "max_allowed_packet" {
-            let message = format!("Variable '{name}' is a GLOBAL variable");
+        let other = match scope {
+            Scope::Session if variable.is_global() => Some("GLOBAL"),
+            Scope::Global if variable.is_of_session => Some("SESSION"),
+            _ => None,
+        };
+        if let Some(other) = other {
+            let message = format!("Variable '{name}' is a {other} variable");
             return Err(Error::new(SqlState::CANT_CHANGE_RUNTIME_PARAM, message));
         }
-        let (value, ty) = variable.typed(self.text_of(variable, *scope == Scope::Global, host)?);
+        let collation = || self.database.collation_of(host, &self.settings.path);
+        let (is_global, instance) = (*scope == Scope::Global, (&self.database.db, host));
+        let text = (self.settings).mysql_value(variable, is_global, instance, &collation)?;
+        let (value, ty) = variable.typed(text);
         Ok(Parameter { value, ty })
     }
 
@@ -111,31 +109,6 @@ impl Session {
         self.user_value(name)
             .value
             .to_mysql_text(0, &self.context().ok()?)
-    }
-
-    /// The value of a system variable as `SHOW VARIABLES` gives it.
-    pub(super) fn text_of(
-        &self,
-        variable: &SystemVariable,
-        is_global: bool,
-        host: &dyn Host,
-    ) -> Result<String> {
-        let remembered =
-            |read: fn(&MySqlState) -> u64| Ok(read(&self.state.mysql.lock()).to_string());
-        let collation = || self.database.collation_of(host, &self.settings.path);
-        match (variable.name, &self.mysql.binary_log) {
-            (name, Some(log)) if OF_BINARY_LOG.contains(&name) => log.variable(name, host),
-            _ if is_global && !variable.is_global() => Ok(variable.default.to_owned()),
-            ("autocommit", _) => Ok(if self.autocommit { "ON" } else { "OFF" }.to_owned()),
-            ("collation_database", _) => Ok(collation()?.name().to_owned()),
-            ("character_set_database", _) if self.settings.mysql.file_charset.is_none() => {
-                Ok(collation()?.charset().name().to_owned())
-            }
-            ("identity" | "last_insert_id", _) => remembered(|state| state.last_insert_id),
-            ("warning_count", _) => remembered(|state| state.previous.warning_count),
-            ("error_count", _) => remembered(|state| state.previous.error_count()),
-            _ => self.settings.show_mysql(variable),
-        }
     }
 
     /// Runs the query of a statement that controls the session, with that statement's parameters.
@@ -182,8 +155,10 @@ impl Session {
                 of_user.push((name, value.unwrap_or_default()));
                 continue;
             }
-            // A dump of all databases sets this one, which has no effect in any scope.
-            if *scope == Scope::Global && name != "innodb_stats_auto_recalc" {
+            // A dump of all databases sets this one, which has no effect.
+            if *scope == Scope::Global && name == "innodb_stats_auto_recalc" {
+                continue;
+            } else if *scope == Scope::Global {
                 return Err(Error::unsupported(format!("SET GLOBAL {name}")));
             }
             let variable = SystemVariable::named(name)?;
@@ -220,6 +195,9 @@ impl Session {
         }
         if let Some(id) = insert_id {
             self.state.mysql.lock().last_insert_id = id;
+        }
+        if autocommit != self.autocommit {
+            self.state.mysql.lock().commits_by_hand = !autocommit;
         }
         if !std::mem::replace(&mut self.autocommit, autocommit) && autocommit {
             self.commit(request.host)?;

@@ -206,6 +206,12 @@ impl Iterator for Lexer<'_> {
     }
 }
 
+/// The tokens of a text as they are written.
+pub fn written_tokens(text: &str) -> impl Iterator<Item = &[u8]> + Clone {
+    let bytes = text.as_bytes();
+    Lexer::new(bytes).map(move |(_, place)| &bytes[place])
+}
+
 /// The bytes that a string stands for. It may have a letter before its quote.
 pub(super) fn unescaped(written: &[u8]) -> Vec<u8> {
     unquoted(written, true)

@@ -36,6 +36,7 @@ pub(super) use lexer::plain_tokens;
 pub(crate) use lexer::tokens_keeping;
 pub use lexer::{
     OWN_CODE, decode, first_statement, placeholder_count, source, token_count, tokens,
+    written_tokens,
 };
 pub use literals::lift_literals;
 pub use load::{FieldTarget, FileFormat, LoadData};
@@ -51,6 +52,7 @@ pub use variables::{
     of_expressions, variables_in,
 };
 pub use view_text::{UsedRelation, spelled_out};
+pub use words::reserved_words;
 
 use super::tokens::is_word;
 use super::{Parsed, limits, run_parser, unexpected};

@@ -358,7 +358,6 @@ fn show(r: &mut Reader<'_>) -> Result<Option<Shown>> {
         () if any(&["binary logs", "master logs"]) => Some(BinlogStatement::Logs),
         () if any(&["binary log status", "master status"]) => Some(BinlogStatement::Status),
         () if any(&["replicas", "slave hosts"]) => Some(BinlogStatement::Replicas),
-        () if any(&["replica status", "slave status"]) => Some(BinlogStatement::ReplicaStatus),
         () => None,
     };
     let only_errors = r.rest.iter().take(5).any(|next| is_word(next, "errors"));
@@ -380,6 +379,7 @@ fn show(r: &mut Reader<'_>) -> Result<Option<Shown>> {
             condition: condition(r)?,
         },
         None if r.take("status") => Shown::Status {
+            is_global,
             condition: condition(r)?,
         },
         None if r.take("warnings") || r.take("errors") => {

@@ -79,6 +79,7 @@ pub enum Shown {
         condition: Option<String>,
     },
     Status {
+        is_global: bool,
         condition: Option<String>,
     },
     Warnings {
@@ -115,6 +116,4 @@ pub enum BinlogStatement {
     },
     /// `SHOW REPLICAS` or `SHOW SLAVE HOSTS`
     Replicas,
-    /// `SHOW REPLICA STATUS` or `SHOW SLAVE STATUS`
-    ReplicaStatus,
 }

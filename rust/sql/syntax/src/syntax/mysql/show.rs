@@ -21,6 +21,8 @@ enum Form {
     /// `table`
     Relation,
     Database,
+    /// `[FOR account]`
+    ForAccount,
     Account,
 }
 
@@ -48,7 +50,12 @@ const KINDS: &[(&str, &[&str], Form)] = &[
     ("collation", &["collation"], Form::Plain),
     ("character set", &["character set", "char set", "charset"], Form::Plain),
     ("engines", &["engines", "storage engines"], Form::Plain),
-    ("grants", &["grants"], Form::Account),
+    ("engine status", &["engine innodb status"], Form::Plain),
+    ("plugins", &["plugins"], Form::Plain),
+    ("replica status", &["replica status", "slave status"], Form::Plain),
+    ("privileges", &["privileges"], Form::Plain),
+    ("grants", &["grants"], Form::ForAccount),
+    ("create user", &["create user"], Form::Account),
 ];
 
 #[derive(Default)]
@@ -97,11 +104,7 @@ impl Words<'_> {
     }
 
     fn show(&mut self) -> Result<Option<Show>> {
-        #[rustfmt::skip]
-        self.refuse(&[
-            "create event", "create user", "extended",
-            "open tables", "privileges",
-        ])?;
+        self.refuse(&["create event", "extended", "open tables"])?;
         let found = KINDS
             .iter()
             .find(|(_, spellings, _)| self.take_any(spellings).is_some());
@@ -115,7 +118,8 @@ impl Words<'_> {
         match form {
             Form::Relation => return self.shown_table(&mut show).map(|()| Some(show)),
             Form::Database => show.database = Some(self.identifier()?),
-            Form::Account if self.take("for") => show.name = self.account()?,
+            Form::ForAccount if self.take("for") => show.name = self.account()?,
+            Form::Account => show.name = self.account()?,
             Form::OfTable => {
                 self.expect_any(&["from", "in"])?;
                 self.shown_table(&mut show)?;

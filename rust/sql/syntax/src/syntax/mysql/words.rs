@@ -36,6 +36,11 @@ static RESERVED: [&str; 259] = [
     "where", "while", "window", "with", "write", "xor", "year_month", "zerofill",
 ];
 
+/// The reserved words, in lower case.
+pub fn reserved_words() -> &'static [&'static str] {
+    &RESERVED
+}
+
 /// Whether a word cannot be a name, unless a period comes before it.
 pub(super) fn is_reserved(word: &Word) -> bool {
     let lower = || word.value.bytes().map(|byte| byte.to_ascii_lowercase());

@@ -24,7 +24,11 @@ impl SystemVariable {
     /// The text that `SHOW VARIABLES` gives after `SET` has assigned a value. Without one, it is the default.
     pub fn checked(&self, value: Option<&Datum>) -> Result<String> {
         let name = self.name;
-        if self.is_global() {
+        if self.access == Access::Global {
+            let message =
+                format!("Variable '{name}' is a GLOBAL variable, and a session cannot set it");
+            return Err(refusal(1229, message));
+        } else if matches!(self.access, Access::Constant | Access::GlobalConstant) {
             let message = format!("Variable '{name}' is a read only variable");
             return Err(refusal(1238, message));
         }
@@ -34,7 +38,7 @@ impl SystemVariable {
         let shown = value.to_text(&aurora_datum::Context::default());
         let wrong = || wrong_value(name, shown.as_deref().unwrap_or("NULL"));
         let text = match (self.kind, value, shown.clone().unwrap_or_default()) {
-            (_, Datum::Null, _) if name == "character_set_results" => String::new(),
+            (Kind::OptionalText, Datum::Null, _) => String::new(),
             (Kind::Flag | Kind::Text, Datum::Null, _) => return Err(wrong()),
             (Kind::Flag, Datum::Int(_) | Datum::Text(_), text) => match &*text.to_ascii_uppercase()
             {
@@ -44,15 +48,19 @@ impl SystemVariable {
             },
             (Kind::Number(least, most), Datum::Int(_) | Datum::Numeric(_), text) => {
                 let number = text
-                    .parse()
+                    .parse::<i128>()
                     .ok()
-                    .filter(|number| (least..=most).contains(number));
+                    .filter(|number| (i128::from(least)..=i128::from(most)).contains(number));
                 number.ok_or_else(wrong)?.to_string()
+            }
+            (Kind::Real, Datum::Int(_) | Datum::Numeric(_) | Datum::Float8(_), text) => {
+                let number = text.parse::<f64>().ok().filter(|number| *number >= 0.0);
+                format!("{:.6}", number.ok_or_else(wrong)?)
             }
             (_, Datum::Int(bits @ 0..), _) if name == "sql_mode" => {
                 SqlMode(bits.cast_unsigned()).to_string()
             }
-            (Kind::Text, _, text) => text,
+            (Kind::Text | Kind::OptionalText, _, text) => text,
             _ => {
                 let message = format!("Incorrect argument type to variable '{name}'");
                 return Err(refusal(1232, message));

@@ -2,6 +2,7 @@
 
 mod assign;
 mod logged;
+mod values;
 mod variables;
 
 use std::sync::Arc;
@@ -15,10 +16,11 @@ use aurora_sql_catalog::{PUBLIC, SearchPath};
 use aurora_sql_syntax::Dialect;
 
 pub use logged::LoggedSettings;
+pub use values::AURORA_VERSION;
 pub use variables::{SystemVariable, unsigned};
 
 use super::{Modes, Settings};
-use crate::client::{Checkpoint, Tally};
+use crate::client::{Checkpoint, ServerView, Tally};
 
 /// The version that the server announces.
 pub const MYSQL_VERSION: &str = "8.4.2-aurora-engine";
@@ -149,6 +151,11 @@ impl Settings {
     #[inline]
     pub fn is_mysql(&self) -> bool {
         self.path.dialect == Dialect::MySql
+    }
+
+    /// The server, if the session has a client of MySQL's protocol.
+    pub fn server(&self) -> Option<&dyn ServerView> {
+        self.session.as_ref()?.server.get().map(|of| &**of)
     }
 
     /// What a row's own value in an auto-increment column does to the counter.

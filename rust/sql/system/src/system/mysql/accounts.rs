@@ -9,10 +9,12 @@ use aurora_sql_catalog::mysql::{
     Granted, LOCK_TABLES, MySqlGrant, MySqlGrants, Scope, escaped, mysql_string,
 };
 use aurora_sql_catalog::predefined::is_predefined;
-use aurora_sql_catalog::{ADMIN, Guarded, MYSQL_DATABASE, Membership, Object, Objects, Role};
+use aurora_sql_catalog::{
+    ADMIN, Config, Guarded, MYSQL_DATABASE, Membership, Object, Objects, Role,
+};
 
 use super::dumps::own_code;
-use super::grants::{account, held_by, statement, target};
+use super::grants::{account, held_by, holds_everywhere, statement, target};
 use super::listing::Listing;
 
 /// All roles that a new cluster lacks.
@@ -23,12 +25,23 @@ pub(super) fn added_roles(objects: &Objects) -> impl Iterator<Item = (&Object, &
     all.filter(|(of, _)| of.oid != ADMIN && !is_predefined(of.oid))
 }
 
+pub(super) fn login_method(role: &Role) -> &'static str {
+    match role.mysql_password.is_some() || role.has_native_password {
+        true => "mysql_native_password",
+        false => "caching_sha2_password",
+    }
+}
+
+/// The clause for an account's limit on connections, after a space. It is empty without a limit.
+pub(super) fn connection_clause(account: &Object) -> String {
+    let limit = account.config.connection_limit;
+    limit.map_or_else(String::new, |most| {
+        format!(" WITH MAX_USER_CONNECTIONS {most}")
+    })
+}
+
 fn identified(name: &str, role: &Role, hash: &str) -> String {
-    let method = match role.mysql_password {
-        Some(_) => "mysql_native_password",
-        None => "caching_sha2_password",
-    };
-    let (own, hash) = (account(name), mysql_string(hash));
+    let (own, method, hash) = (account(name), login_method(role), mysql_string(hash));
     format!("ALTER USER {own} IDENTIFIED WITH {method} AS {hash}")
 }
 
@@ -145,7 +158,12 @@ impl Listing<'_> {
                 of.owner == object.oid || on_columns.any(|grant| grant.grantee == object.oid)
             });
             let has_attributes = role.creates_databases || role.bypasses_policies || !role.inherits;
-            if !object.config.is_default()
+            // MySQL takes a limit of 0 connections for none.
+            let others = Config {
+                connection_limit: object.config.connection_limit.filter(|most| *most == 0),
+                ..object.config.clone()
+            };
+            if !others.is_default()
                 || role.member_of.iter().any(|of| is_predefined(of.role))
                 || !role.is_superuser && (has_own_rights || has_attributes)
             {
@@ -154,7 +172,10 @@ impl Listing<'_> {
             let (name, own) = (&object.name.name, account(&object.name.name));
             // MySQL cannot use the hashes, so the account stays locked there.
             script.push((
-                format!("CREATE USER IF NOT EXISTS {own} ACCOUNT LOCK"),
+                format!(
+                    "CREATE USER IF NOT EXISTS {own}{} ACCOUNT LOCK",
+                    connection_clause(object)
+                ),
                 true,
             ));
             let lock = if role.can_log_in { "UNLOCK" } else { "LOCK" };
@@ -182,9 +203,7 @@ impl Listing<'_> {
 fn add_grants(script: &mut Vec<(String, bool)>, (name, role): (&str, &Role), held: &MySqlGrants) {
     let cluster = Scope::default();
     let everywhere = statement(&cluster, name, &|privilege| {
-        role.is_superuser
-            || privilege == "CREATE USER" && role.creates_roles
-            || held.on(&cluster).is_some_and(|grant| grant.has(privilege))
+        holds_everywhere(role, privilege)
     });
     script.push((everywhere, true));
     for grant in held.iter().filter(|of| of.scope != cluster) {

@@ -106,6 +106,43 @@ pub(super) fn references(_: &Listing<'_>, of: &Listed) -> Result<Rows> {
     Ok(rows.collect())
 }
 
+/// InnoDB's name for something in a database.
+fn innodb_name(database: &str, name: &str) -> String {
+    format!("{database}/{name}")
+}
+
+/// The rows of `INNODB_FOREIGN`, which has the actions as bits.
+pub(super) fn innodb_keys(of: &Listed) -> Rows {
+    let bits = |action, [cascade, set_null, no_action]: [i32; 3]| match action_words(action) {
+        "CASCADE" => cascade,
+        "SET NULL" => set_null,
+        "NO ACTION" => no_action,
+        _ => 0,
+    };
+    let rows = of.shape.foreign_keys.iter().map(|key| {
+        row![
+            innodb_name(&of.name.database, &key.name),
+            innodb_name(&of.name.database, &of.name.name),
+            innodb_name(&key.parent.database, &key.parent.name),
+            key.columns.len(),
+            bits(key.on_delete, [1, 2, 16]) | bits(key.on_update, [4, 8, 32]),
+        ]
+    });
+    rows.collect()
+}
+
+pub(super) fn innodb_key_columns(of: &Listed) -> Rows {
+    let mut rows = Rows::new();
+    for key in &of.shape.foreign_keys {
+        let name = innodb_name(&of.name.database, &key.name);
+        for (number, (id, referred)) in (1_usize..).zip(key.columns.iter().zip(&key.parent_columns))
+        {
+            rows.push(row![name, of.shape.column_name(*id), referred, number]);
+        }
+    }
+    rows
+}
+
 pub(super) fn checks(_: &Listing<'_>, of: &Listed) -> Result<Rows> {
     let checks = of.shape.checks.iter();
     Ok(checks

@@ -89,6 +89,30 @@ impl Listing<'_> {
         !has_copied.load(Ordering::Relaxed) && added_roles(&self.objects).next().is_some()
     }
 
+    /// Whether the list of a database's tables is for a dump, which must not copy the rows of the accounts.
+    pub(super) fn hides_tables_of(&self, database: &str) -> bool {
+        self.settings.mysql.wants_exact_copy
+            && database == MYSQL_DATABASE
+            && self.objects.is_built_in_database(database)
+    }
+
+    /// Refuses the definition of a built-in relation to a session that wants the exact text.
+    pub(super) fn check_built_in_for_dump(&self, name: &FullName) -> Result<()> {
+        let FullName { database, name, .. } = name;
+        let message = match database.as_str() {
+            _ if !self.wants_exact_text() => return Ok(()),
+            MYSQL_DATABASE => format!(
+                "table mysql.{name} cannot be dumped: a dump carries the accounts only with the definition of the database \
+                 mysql, and only if they have no attributes or rights of PostgreSQL's dialect; dump them with \
+                 pg_dumpall --globals-only, or copy the cluster with a backup"
+            ),
+            _ => format!(
+                "table {database}.{name} cannot be dumped, because its rows are computed; leave it out"
+            ),
+        };
+        Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message))
+    }
+
     /// The statements that follow the definition of the database `mysql`.
     pub(super) fn follows_mysql_database(&self) -> Result<Vec<String>> {
         let (mut all, session) = (self.account_statements()?, &self.settings.mysql);

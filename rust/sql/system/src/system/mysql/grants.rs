@@ -48,29 +48,59 @@ pub(super) fn statement(scope: &Scope, to: &str, holds: &dyn Fn(&str) -> bool) -
     )
 }
 
+/// Whether a role itself has a privilege on `*.*`.
+pub(super) fn holds_everywhere(role: &Role, privilege: &str) -> bool {
+    let grant = role.mysql_grants.on(&Scope::default());
+    role.is_superuser
+        || privilege == "CREATE USER" && role.creates_roles
+        || grant.is_some_and(|of| of.has(privilege))
+}
+
+/// The tables, views and routines that MySQL's dialect can name.
+pub(super) fn guarded_objects(listing: &Listing<'_>) -> Result<Vec<(Guarded, Scope)>> {
+    let tables = listing.catalog.tables()?.into_iter().map(Guarded::Table);
+    let all = tables.chain(listing.objects.all().cloned().map(Guarded::Object));
+    let scoped = all.filter_map(|on| {
+        let scope = Scope::around(&on).filter(|of| of.object.is_some())?;
+        Some((on, scope))
+    });
+    Ok(scoped.collect())
+}
+
+/// Gives the grantee, the scope and the privileges of each of PostgreSQL's grants on those, except to superusers.
+pub(super) fn each_object_grant(
+    listing: &Listing<'_>,
+    take: &mut dyn FnMut(u32, &Scope, &[&str]),
+) -> Result<()> {
+    for (on, scope) in guarded_objects(listing)? {
+        let (rights, kind) = (on.rights(), on.kind());
+        for grant in rights
+            .all(kind)
+            .filter(|of| !listing.objects.is_superuser(of.grantee))
+        {
+            let names = PrivilegeLevel::of(&scope).privileges();
+            let names = names.filter(|name| grant.privileges.intersects(equivalent(kind, name)));
+            let option = (!rights.options(kind, grant.grantee).is_empty()).then_some(GRANT_OPTION);
+            take(grant.grantee, &scope, &Vec::from_iter(names.chain(option)));
+        }
+    }
+    Ok(())
+}
+
 /// All that some roles hold together, also through PostgreSQL's grants on single objects.
 pub(super) fn held_by(listing: &Listing<'_>, roles: &[u32]) -> Result<MySqlGrants> {
-    let (objects, mut all) = (&listing.objects, MySqlGrants::default());
-    for role in roles.iter().filter_map(|oid| objects.role(*oid)) {
+    let mut all = MySqlGrants::default();
+    for role in roles.iter().filter_map(|oid| listing.objects.role(*oid)) {
         for grant in role.mysql_grants.iter() {
             let names = Vec::from_iter(grant.privileges.iter().map(String::as_str));
             all.grant(&grant.scope, &names);
         }
     }
-    let tables = listing.catalog.tables()?.into_iter().map(Guarded::Table);
-    for on in tables.chain(objects.all().cloned().map(Guarded::Object)) {
-        let Some(scope) = Scope::around(&on).filter(|of| of.object.is_some()) else {
-            continue;
-        };
-        let (rights, kind) = (on.rights(), on.kind());
-        let is_held = |role: u32| roles.contains(&role) && !objects.is_superuser(role);
-        for grant in rights.all(kind).filter(|grant| is_held(grant.grantee)) {
-            let names = PrivilegeLevel::of(&scope).privileges();
-            let names = names.filter(|name| grant.privileges.intersects(equivalent(kind, name)));
-            let option = (!rights.options(kind, grant.grantee).is_empty()).then_some(GRANT_OPTION);
-            all.grant(&scope, &Vec::from_iter(names.chain(option)));
+    each_object_grant(listing, &mut |grantee, scope, privileges| {
+        if roles.contains(&grantee) {
+            all.grant(scope, privileges);
         }
-    }
+    })?;
     Ok(all)
 }
 
@@ -99,12 +129,10 @@ pub(super) fn rows(listing: &Listing<'_>) -> Result<Rows> {
         Some(_) => vec![object.oid],
         None => objects.inherited(own).to_vec(),
     };
-    let has = |test: fn(&Role) -> bool| roles.iter().filter_map(|oid| objects.role(*oid)).any(test);
     let (held, cluster) = (held_by(listing, &roles)?, Scope::default());
     let mut lines = vec![statement(&cluster, name, &|privilege| {
-        has(|role| role.is_superuser)
-            || privilege == "CREATE USER" && has(|role| role.creates_roles)
-            || held.on(&cluster).is_some_and(|grant| grant.has(privilege))
+        let mut all = roles.iter().filter_map(|oid| objects.role(*oid));
+        all.any(|of| holds_everywhere(of, privilege))
     })];
     let mut narrower = Vec::from_iter(held.iter().filter(|grant| grant.scope != cluster));
     narrower.sort_by_key(|grant| match grant.scope.object {

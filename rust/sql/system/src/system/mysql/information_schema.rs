@@ -1,11 +1,12 @@
-//! The relations of MySQL's `information_schema`.
+//! The relations of MySQL's `information_schema` that have rows.
 
 use aurora_datum::{Datum, Result};
 use aurora_sql_catalog::mysql::{Charset, Collation};
 
 use super::listing::{Listed, Listing};
+use super::relations::{Contents, kept, relation, whole};
 use super::tables::{self, CATALOG, named};
-use super::{Declaration, constraints, programs, relation};
+use super::{constraints, privileges, processes, programs, server, status};
 use crate::system::rows::{Rows, row};
 
 /// The rows about all tables and views.
@@ -18,9 +19,10 @@ fn each(listing: &Listing<'_>, rows: fn(&Listing<'_>, &Listed) -> Result<Rows>) 
         .concat())
 }
 
-/// The objects of this kind cannot exist here.
-pub(super) fn none(_: &Listing<'_>) -> Result<Rows> {
-    Ok(Vec::new())
+/// The columns at these positions.
+pub(super) fn picked(rows: Rows, positions: &[usize]) -> Rows {
+    let pick = |row: Vec<Datum>| positions.iter().map(|at| row[*at].clone()).collect();
+    rows.into_iter().map(pick).collect()
 }
 
 pub(super) fn collations(_: &Listing<'_>) -> Result<Rows> {
@@ -97,87 +99,55 @@ fn partitions(_: &Listing<'_>, of: &Listed) -> Result<Rows> {
     Ok(Vec::from_iter(is_listed.then(|| named(of, rest.concat()))))
 }
 
+/// The words that a FULLTEXT index leaves out. InnoDB's list has one of them twice.
+const STOP_WORDS: &str = "a about an are as at be by com de en for from how i in is it la of on or that the this to was what \
+    when where who will with und the www";
+
 #[rustfmt::skip]
-pub(super) const RELATIONS: &[Declaration] = &[
-    relation("CHARACTER_SETS", "CHARACTER_SET_NAME DEFAULT_COLLATE_NAME DESCRIPTION MAXLEN:int4", character_sets),
-    relation("CHECK_CONSTRAINTS", "CONSTRAINT_CATALOG CONSTRAINT_SCHEMA CONSTRAINT_NAME CHECK_CLAUSE",
-        |l| each(l, constraints::checks)),
-    relation("COLLATIONS", "COLLATION_NAME CHARACTER_SET_NAME ID:int8 IS_DEFAULT IS_COMPILED SORTLEN:int4 PAD_ATTRIBUTE",
-        collations),
-    relation("COLLATION_CHARACTER_SET_APPLICABILITY", "COLLATION_NAME CHARACTER_SET_NAME",
-        |_| Ok(Collation::all().map(|of| row![of.name(), of.charset().name()]).collect())),
-    relation("COLUMNS",
-        "TABLE_CATALOG TABLE_SCHEMA TABLE_NAME COLUMN_NAME ORDINAL_POSITION:int4 COLUMN_DEFAULT IS_NULLABLE DATA_TYPE \
-         CHARACTER_MAXIMUM_LENGTH:int8 CHARACTER_OCTET_LENGTH:int8 NUMERIC_PRECISION:int8 NUMERIC_SCALE:int8 \
-         DATETIME_PRECISION:int4 CHARACTER_SET_NAME COLLATION_NAME COLUMN_TYPE COLUMN_KEY EXTRA PRIVILEGES \
-         COLUMN_COMMENT GENERATION_EXPRESSION SRS_ID:int4",
-        |l| each(l, tables::columns)),
-    relation("COLUMN_STATISTICS", "SCHEMA_NAME TABLE_NAME COLUMN_NAME HISTOGRAM:jsonb", none),
-    relation("ENGINES", "ENGINE SUPPORT COMMENT TRANSACTIONS XA SAVEPOINTS", engines),
-    relation("EVENTS",
-        "EVENT_CATALOG EVENT_SCHEMA EVENT_NAME DEFINER TIME_ZONE EVENT_BODY EVENT_DEFINITION EVENT_TYPE \
-         EXECUTE_AT:timestamp INTERVAL_VALUE INTERVAL_FIELD SQL_MODE STARTS:timestamp ENDS:timestamp STATUS \
-         ON_COMPLETION CREATED:timestamp LAST_ALTERED:timestamp LAST_EXECUTED:timestamp EVENT_COMMENT ORIGINATOR:int8 \
-         CHARACTER_SET_CLIENT COLLATION_CONNECTION DATABASE_COLLATION",
-        none),
-    relation("FILES",
-        "FILE_ID:int8 FILE_NAME FILE_TYPE TABLESPACE_NAME TABLE_CATALOG TABLE_SCHEMA TABLE_NAME LOGFILE_GROUP_NAME \
-         LOGFILE_GROUP_NUMBER:int8 ENGINE FREE_EXTENTS:int8 TOTAL_EXTENTS:int8 EXTENT_SIZE:int8 INITIAL_SIZE:int8 \
-         MAXIMUM_SIZE:int8 AUTOEXTEND_SIZE:int8 DATA_FREE:int8 STATUS EXTRA",
-        none),
-    relation("KEY_COLUMN_USAGE",
-        "CONSTRAINT_CATALOG CONSTRAINT_SCHEMA CONSTRAINT_NAME TABLE_CATALOG TABLE_SCHEMA TABLE_NAME COLUMN_NAME \
-         ORDINAL_POSITION:int4 POSITION_IN_UNIQUE_CONSTRAINT:int4 REFERENCED_TABLE_SCHEMA REFERENCED_TABLE_NAME \
-         REFERENCED_COLUMN_NAME",
-        |l| each(l, constraints::key_columns)),
-    relation("PARAMETERS",
-        "SPECIFIC_CATALOG SPECIFIC_SCHEMA SPECIFIC_NAME ORDINAL_POSITION:int8 PARAMETER_MODE PARAMETER_NAME DATA_TYPE \
-         CHARACTER_MAXIMUM_LENGTH:int8 CHARACTER_OCTET_LENGTH:int8 NUMERIC_PRECISION:int8 NUMERIC_SCALE:int8 \
-         DATETIME_PRECISION:int4 CHARACTER_SET_NAME COLLATION_NAME DTD_IDENTIFIER ROUTINE_TYPE",
-        |l| Ok(programs::parameters(l))),
-    relation("PARTITIONS",
-        "TABLE_CATALOG TABLE_SCHEMA TABLE_NAME PARTITION_NAME SUBPARTITION_NAME PARTITION_ORDINAL_POSITION:int4 \
-         SUBPARTITION_ORDINAL_POSITION:int4 PARTITION_METHOD SUBPARTITION_METHOD PARTITION_EXPRESSION \
-         SUBPARTITION_EXPRESSION PARTITION_DESCRIPTION TABLE_ROWS:int8 AVG_ROW_LENGTH:int8 DATA_LENGTH:int8 \
-         MAX_DATA_LENGTH:int8 INDEX_LENGTH:int8 DATA_FREE:int8 CREATE_TIME:timestamp UPDATE_TIME:timestamp \
-         CHECK_TIME:timestamp CHECKSUM:int8 PARTITION_COMMENT NODEGROUP TABLESPACE_NAME",
-        |l| each(l, partitions)),
-    relation("REFERENTIAL_CONSTRAINTS",
-        "CONSTRAINT_CATALOG CONSTRAINT_SCHEMA CONSTRAINT_NAME UNIQUE_CONSTRAINT_CATALOG UNIQUE_CONSTRAINT_SCHEMA \
-         UNIQUE_CONSTRAINT_NAME MATCH_OPTION UPDATE_RULE DELETE_RULE TABLE_NAME REFERENCED_TABLE_NAME",
-        |l| each(l, constraints::references)),
-    relation("ROUTINES",
-        "SPECIFIC_NAME ROUTINE_CATALOG ROUTINE_SCHEMA ROUTINE_NAME ROUTINE_TYPE DATA_TYPE \
-         CHARACTER_MAXIMUM_LENGTH:int8 CHARACTER_OCTET_LENGTH:int8 NUMERIC_PRECISION:int8 NUMERIC_SCALE:int8 \
-         DATETIME_PRECISION:int4 CHARACTER_SET_NAME COLLATION_NAME DTD_IDENTIFIER ROUTINE_BODY ROUTINE_DEFINITION \
-         EXTERNAL_NAME EXTERNAL_LANGUAGE PARAMETER_STYLE IS_DETERMINISTIC SQL_DATA_ACCESS SQL_PATH SECURITY_TYPE \
-         CREATED:timestamp LAST_ALTERED:timestamp SQL_MODE ROUTINE_COMMENT DEFINER CHARACTER_SET_CLIENT \
-         COLLATION_CONNECTION DATABASE_COLLATION",
-        |l| Ok(programs::routines(l, None))),
-    relation("SCHEMATA",
-        "CATALOG_NAME SCHEMA_NAME DEFAULT_CHARACTER_SET_NAME DEFAULT_COLLATION_NAME SQL_PATH DEFAULT_ENCRYPTION",
-        schemata),
-    relation("STATISTICS",
-        "TABLE_CATALOG TABLE_SCHEMA TABLE_NAME NON_UNIQUE:int4 INDEX_SCHEMA INDEX_NAME SEQ_IN_INDEX:int4 COLUMN_NAME \
-         COLLATION CARDINALITY:int8 SUB_PART:int8 PACKED NULLABLE INDEX_TYPE COMMENT INDEX_COMMENT IS_VISIBLE EXPRESSION",
-        |l| each(l, tables::statistics)),
-    relation("TABLES",
-        "TABLE_CATALOG TABLE_SCHEMA TABLE_NAME TABLE_TYPE ENGINE VERSION:int4 ROW_FORMAT TABLE_ROWS:int8 \
-         AVG_ROW_LENGTH:int8 DATA_LENGTH:int8 MAX_DATA_LENGTH:int8 INDEX_LENGTH:int8 DATA_FREE:int8 AUTO_INCREMENT:int8 \
-         CREATE_TIME:timestamp UPDATE_TIME:timestamp CHECK_TIME:timestamp TABLE_COLLATION CHECKSUM:int8 CREATE_OPTIONS \
-         TABLE_COMMENT",
-        |l| each(l, tables::table)),
-    relation("TABLE_CONSTRAINTS",
-        "CONSTRAINT_CATALOG CONSTRAINT_SCHEMA CONSTRAINT_NAME TABLE_SCHEMA TABLE_NAME CONSTRAINT_TYPE ENFORCED",
-        |l| each(l, constraints::all)),
-    relation("TRIGGERS",
-        "TRIGGER_CATALOG TRIGGER_SCHEMA TRIGGER_NAME EVENT_MANIPULATION EVENT_OBJECT_CATALOG EVENT_OBJECT_SCHEMA \
-         EVENT_OBJECT_TABLE ACTION_ORDER:int4 ACTION_CONDITION ACTION_STATEMENT ACTION_ORIENTATION ACTION_TIMING \
-         ACTION_REFERENCE_OLD_TABLE ACTION_REFERENCE_NEW_TABLE ACTION_REFERENCE_OLD_ROW ACTION_REFERENCE_NEW_ROW \
-         CREATED:timestamp SQL_MODE DEFINER CHARACTER_SET_CLIENT COLLATION_CONNECTION DATABASE_COLLATION",
-        |l| programs::triggers(l, None)),
-    relation("VIEWS",
-        "TABLE_CATALOG TABLE_SCHEMA TABLE_NAME VIEW_DEFINITION CHECK_OPTION IS_UPDATABLE DEFINER SECURITY_TYPE \
-         CHARACTER_SET_CLIENT COLLATION_CONNECTION",
-        |l| each(l, tables::view)),
+pub(super) const CONTENTS: &[Contents] = &[
+    whole("ADMINISTRABLE_ROLE_AUTHORIZATIONS", |l| Ok(privileges::applicable_roles(l, true))),
+    whole("APPLICABLE_ROLES", |l| Ok(privileges::applicable_roles(l, false))),
+    kept("CHARACTER_SETS", character_sets),
+    kept("CHECK_CONSTRAINTS", |l| each(l, constraints::checks)),
+    kept("COLLATIONS", collations),
+    kept("COLLATION_CHARACTER_SET_APPLICABILITY", |l| Ok(picked(collations(l)?, &[0, 1]))),
+    kept("COLUMNS", |l| each(l, tables::columns)),
+    relation("COLUMNS_EXTENSIONS", "TABLE_CATALOG TABLE_SCHEMA TABLE_NAME COLUMN_NAME",
+        |l| Ok(picked(each(l, tables::columns)?, &[0, 1, 2, 3]))),
+    whole("COLUMN_PRIVILEGES", privileges::on_columns),
+    whole("ENABLED_ROLES", |l| Ok(privileges::enabled_roles(l))),
+    kept("ENGINES", engines),
+    relation("INNODB_BUFFER_POOL_STATS", status::POOL_COLUMNS, status::buffer_pool),
+    kept("INNODB_FOREIGN", |l| each(l, |_, of| Ok(constraints::innodb_keys(of)))),
+    kept("INNODB_FOREIGN_COLS", |l| each(l, |_, of| Ok(constraints::innodb_key_columns(of)))),
+    kept("INNODB_FT_DEFAULT_STOPWORD", |_| Ok(STOP_WORDS.split(' ').map(|word| row![word]).collect())),
+    relation("INNODB_METRICS", status::METRIC_COLUMNS, status::metrics),
+    relation("INNODB_TRX", processes::TRANSACTION_COLUMNS, processes::transactions),
+    kept("KEYWORDS", |_| Ok(server::keywords())),
+    kept("KEY_COLUMN_USAGE", |l| each(l, constraints::key_columns)),
+    kept("PARAMETERS", |l| Ok(programs::parameters(l))),
+    kept("PARTITIONS", |l| each(l, partitions)),
+    kept("PLUGINS", |_| server::plugins()),
+    whole("PROCESSLIST", |l| Ok(processes::processes(l))),
+    kept("REFERENTIAL_CONSTRAINTS", |l| each(l, constraints::references)),
+    relation("REPLICA_HOST_STATUS", server::INSTANCE_COLUMNS, server::instances),
+    whole("ROLE_COLUMN_GRANTS", privileges::of_roles_on_columns),
+    whole("ROLE_ROUTINE_GRANTS", privileges::of_roles_on_routines),
+    whole("ROLE_TABLE_GRANTS", privileges::of_roles_on_tables),
+    kept("ROUTINES", |l| Ok(programs::routines(l, None))),
+    kept("SCHEMATA", schemata),
+    kept("SCHEMATA_EXTENSIONS", |l| Ok(l.databases()?.iter().map(|name| row![CATALOG, name, ""]).collect())),
+    whole("SCHEMA_PRIVILEGES", |l| Ok(privileges::on_databases(l))),
+    kept("STATISTICS", |l| each(l, tables::statistics)),
+    whole("TABLES", |l| each(l, tables::table)),
+    kept("TABLES_EXTENSIONS", |l| each(l, |_, of| Ok(vec![named(of, row![(), ()])]))),
+    kept("TABLE_CONSTRAINTS", |l| each(l, constraints::all)),
+    relation("TABLE_CONSTRAINTS_EXTENSIONS", "CONSTRAINT_CATALOG CONSTRAINT_SCHEMA CONSTRAINT_NAME TABLE_NAME",
+        |l| Ok(picked(each(l, constraints::all)?, &[0, 1, 2, 4]))),
+    whole("TABLE_PRIVILEGES", privileges::on_tables),
+    kept("TRIGGERS", |l| programs::triggers(l, None)),
+    whole("USER_ATTRIBUTES", |l| Ok(privileges::attributes(l))),
+    whole("USER_PRIVILEGES", |l| Ok(privileges::of_users(l))),
+    kept("VIEWS", |l| each(l, tables::view)),
+    kept("VIEW_TABLE_USAGE", |l| each(l, |listing, of| Ok(tables::view_sources(listing, of)))),
 ];

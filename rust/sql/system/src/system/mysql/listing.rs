@@ -1,43 +1,49 @@
 //! The databases, tables and views that a user may see.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use aurora_engine::Table;
+use aurora_session::{Database, Host, Via};
+use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::mysql::{
     Collation, MySqlColumn, MySqlDefault, MySqlGrant, MySqlTable, MySqlType, Scope, no_table,
 };
 use aurora_sql_catalog::{
     Actor, Catalog, DEFAULT_DATABASE, FullName, Guarded, INFORMATION_SCHEMA, MYSQL_DATABASE,
-    Object, Objects, PUBLIC, View, declared_type,
+    Object, Objects, PERFORMANCE_SCHEMA, PUBLIC, View, declared_type,
 };
 use aurora_sql_syntax::mysql::AccountName;
 use aurora_sql_syntax::{ObjectKind, Privileges};
 
-use super::information_schema::RELATIONS;
+use super::relations::Relation;
 use crate::settings::Settings;
-use crate::system::{Family, Sought};
+use crate::system::{Family, Locks, Sought};
 
 /// What the rows of a relation are made from.
 pub struct Listing<'a> {
     pub catalog: &'a dyn Catalog,
     pub objects: Arc<Objects>,
     pub settings: &'a Settings,
+    pub db: &'a Database,
+    pub host: &'a dyn Host,
     /// The database and the name that a SHOW gives.
     pub database: Option<&'a str>,
     pub name: Option<&'a str>,
     /// The only families that matter, and the names that have led to them.
     pub among: Option<(&'a [Arc<Family>], &'a Sought)>,
-    /// Gives the next value of a table's auto-increment column.
-    pub next_auto_value: &'a dyn Fn(&Table) -> Result<i64>,
+    /// Whether the sizes of tables may be read.
+    pub wants_sizes: bool,
+    pub locks: &'a dyn Fn() -> Result<Locks>,
 }
 
 /// A table or a view.
 pub(super) struct Listed {
     pub name: FullName,
-    /// `None` for a relation of `information_schema`.
+    /// `None` for a relation of a built-in database.
     pub source: Option<Guarded>,
-    pub shape: MySqlTable,
+    pub shape: Cow<'static, MySqlTable>,
 }
 
 impl Listed {
@@ -59,7 +65,8 @@ impl Listed {
         match self.source {
             Some(Guarded::Table(_)) => "BASE TABLE",
             Some(_) => "VIEW",
-            None => "SYSTEM VIEW",
+            None if self.name.schema.is_empty() => "SYSTEM VIEW",
+            None => "BASE TABLE",
         }
     }
 }
@@ -97,7 +104,7 @@ pub(super) fn plain_shape(
     }
 }
 
-fn nearest((ty, modifier): (Type, Modifier)) -> (MySqlType, Collation, bool) {
+pub(super) fn nearest((ty, modifier): (Type, Modifier)) -> (MySqlType, Collation, bool) {
     let ty = MySqlType::of(ty, modifier);
     let collation = if ty.is_text() {
         Collation::CODE_POINTS
@@ -119,20 +126,16 @@ fn listed_view(object: &Arc<Object>) -> Option<Listed> {
     Some(Listed {
         name: object.name.clone(),
         source: Some(Guarded::Object(object.clone())),
-        shape: plain_shape(columns),
+        shape: Cow::Owned(plain_shape(columns)),
     })
 }
 
-fn listed_system(name: &str) -> Option<Listed> {
-    let function = super::information_relation(name)?;
-    let columns = function.columns.iter();
-    Some(Listed {
-        name: FullName::new(INFORMATION_SCHEMA, "", function.name),
+fn listed_system(of: &'static Relation) -> Listed {
+    Listed {
+        name: of.full_name(),
         source: None,
-        shape: plain_shape(
-            columns.map(|(name, ty)| ((*name).to_owned(), nearest((*ty, Modifier::None)))),
-        ),
-    })
+        shape: Cow::Borrowed(of.shape()),
+    }
 }
 
 impl Listing<'_> {
@@ -159,6 +162,15 @@ impl Listing<'_> {
                     on,
                     &["CREATE", "ALTER", "INDEX", "CREATE VIEW", "SHOW VIEW"],
                 ))
+    }
+
+    /// Whether a relation belongs to a built-in database, and the user may see it.
+    fn may_see_system(&self, of: &Relation) -> bool {
+        let (database, objects) = (of.heading.database, &self.objects);
+        database == INFORMATION_SCHEMA
+            || objects.is_built_in_database(database)
+                && (!of.heading.is_guarded
+                    || objects.may_read_system_table(self.role(), &of.full_name()))
     }
 
     /// Whether the user has any privilege within a database.
@@ -210,7 +222,7 @@ impl Listing<'_> {
                 names.push(object.name.database.clone());
             }
         }
-        names.push(INFORMATION_SCHEMA.to_owned());
+        names.extend([INFORMATION_SCHEMA, PERFORMANCE_SCHEMA].map(str::to_owned));
         if self
             .objects
             .allows_at(role, &Scope::of_database(MYSQL_DATABASE), "SELECT")
@@ -232,7 +244,8 @@ impl Listing<'_> {
             .settings
             .path
             .mysql_name(&Vec::from_iter(parts.map(str::to_owned)))?;
-        let is_built_in = name.schema.is_empty() || name.database == MYSQL_DATABASE;
+        let is_built_in =
+            name.schema.is_empty() || self.objects.is_built_in_database(&name.database);
         match is_built_in || self.objects.named(&name.sibling("")).is_some() {
             true => Ok(name),
             false => Err(no_table(&self.objects, &name)),
@@ -266,18 +279,21 @@ impl Listing<'_> {
             all.push(Listed {
                 name: FullName::of_stored(&table.name),
                 source: Some(Guarded::Table(table.clone())),
-                shape: MySqlTable::of(table, &|name| list.get(name).cloned())?,
+                shape: Cow::Owned(MySqlTable::of(table, &|name| list.get(name).cloned())?),
             });
         }
         let views = objects
             .into_iter()
             .filter(|of| of.as_view().is_some() && is_wanted(Guarded::Object(Arc::clone(of))));
         all.extend(views.filter_map(listed_view));
-        if database.is_none_or(|name| name == INFORMATION_SCHEMA) {
-            let names = RELATIONS.iter().map(|of| of.name);
-            let names = names.filter(|name| self.among.is_none_or(|(_, of)| of.admits_name(name)));
-            all.extend(names.filter_map(listed_system));
-        }
+        let built_in = Relation::all().iter().filter(|of| {
+            database.is_none_or(|name| name == of.heading.database)
+                && self
+                    .among
+                    .is_none_or(|(_, sought)| sought.admits_name(of.heading.name))
+                && self.may_see_system(of)
+        });
+        all.extend(built_in.map(listed_system));
         all.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(all)
     }
@@ -295,20 +311,26 @@ impl Listing<'_> {
             .settings
             .path
             .unless_hidden(self.subject()?, self.catalog)?;
-        let found = if name.schema.is_empty() {
-            listed_system(&name.name)
+        let is_built_in =
+            name.schema.is_empty() || self.objects.is_built_in_database(&name.database);
+        let system = Relation::named(&name.database, &name.name)
+            .filter(|_| is_built_in && !name.is_temporary());
+        let found = if name.schema.is_empty() || system.is_some() {
+            system.map(listed_system)
         } else if let Some(table) = self.catalog.table(&name.stored())? {
             let find = |name: &str| Some(self.catalog.table(name).ok()??.table().clone());
             Some(Listed {
                 name: name.clone(),
                 source: Some(Guarded::Table(table.table().clone())),
-                shape: MySqlTable::of(table.table(), &find)?,
+                shape: Cow::Owned(MySqlTable::of(table.table(), &find)?),
             })
         } else {
             self.objects.named(&name).and_then(listed_view)
         };
         let found = found.ok_or_else(|| no_table(&self.objects, &name))?;
-        if !name.is_temporary() && found.source.as_ref().is_some_and(|on| !self.may_see(on)) {
+        let is_hidden = system.is_some_and(|of| !self.may_see_system(of))
+            || found.source.as_ref().is_some_and(|on| !self.may_see(on));
+        if is_hidden && !name.is_temporary() {
             let user = self.settings.identity.current_user();
             let message = format!(
                 "SELECT command denied to user '{user}' for table '{}'",
@@ -325,7 +347,7 @@ impl Listing<'_> {
             .table()
             .filter(|_| of.shape.columns.iter().any(|column| column.is_auto));
         numbered
-            .map(|table| (self.next_auto_value)(table))
+            .map(|table| Ok(self.db.peek_counter(Via(self.host), table).or_sql()?.0))
             .transpose()
     }
 }

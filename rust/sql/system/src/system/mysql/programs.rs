@@ -1,5 +1,6 @@
 //! The rows about stored procedures, functions and triggers. Those of PostgreSQL's dialect are left out.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, SqlMode};
@@ -55,7 +56,7 @@ fn described(listing: &Listing<'_>, declared: &Declared) -> Vec<Datum> {
         &Listed {
             name: FullName::new("", "", ""),
             source: None,
-            shape,
+            shape: Cow::Owned(shape),
         },
     );
     rows.into_iter()

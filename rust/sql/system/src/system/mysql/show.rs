@@ -5,16 +5,11 @@ use aurora_sql_catalog::MYSQL_DATABASE;
 use aurora_sql_catalog::mysql::{Charset, mysql_name};
 use aurora_sql_syntax::mysql::ddl::programs::ProgramKind::{self, Function, Procedure};
 
-use super::information_schema::{character_sets, collations, engines, none};
+use super::information_schema::{character_sets, collations, engines, picked};
 use super::listing::Listing;
-use super::{Declaration, grants, programs, relation, tables};
+use super::relations::{Contents, relation};
+use super::{grant_tables, grants, privileges, programs, server, status, tables};
 use crate::system::rows::{Rows, row};
-
-/// The columns at these positions.
-fn picked(rows: Rows, positions: &[usize]) -> Rows {
-    let pick = |row: &Vec<_>| positions.iter().map(|at| Clone::clone(&row[*at])).collect();
-    rows.iter().map(pick).collect()
-}
 
 const ROUTINE_STATUS: &str = "Db Name Type Language Definer Modified:timestamp Created:timestamp Security_type Comment \
     character_set_client collation_connection Database-Collation";
@@ -28,11 +23,10 @@ fn routine_status(listing: &Listing<'_>, kind: ProgramKind) -> Result<Rows> {
 }
 
 fn table_names(listing: &Listing<'_>) -> Result<Rows> {
-    let own = listing
-        .shown_relations()?
-        .into_iter()
-        .map(|of| of.name.name);
-    let omitted = listing.omitted_names(&listing.subject()?.database)?;
+    let (database, all) = (listing.subject()?.database, listing.shown_relations()?);
+    let own =
+        (all.into_iter().map(|of| of.name.name)).filter(|_| !listing.hides_tables_of(&database));
+    let omitted = listing.omitted_names(&database)?;
     Ok(own.chain(omitted).map(|name| row![name]).collect())
 }
 
@@ -68,7 +62,7 @@ fn create_database(listing: &Listing<'_>, condition: &str) -> Result<Rows> {
 }
 
 #[rustfmt::skip]
-pub(super) const RELATIONS: &[Declaration] = &[
+pub(super) const CONTENTS: &[Contents] = &[
     relation("show databases", "Database", |l| Ok(l.databases()?.iter().map(|name| row![name]).collect())),
     relation("show tables", "Tables_in_", table_names),
     relation("show full tables", "Tables_in_ Table_type",
@@ -85,7 +79,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation("show events",
         "Db Name Definer Time-zone Type Execute-at:timestamp Interval-value Interval-field Starts:timestamp \
          Ends:timestamp Status Originator:int8 character_set_client collation_connection Database-Collation",
-        |l| l.subject().and(none(l))),
+        |l| l.subject().map(|_| Rows::new())),
     relation("show procedure status", ROUTINE_STATUS, |l| routine_status(l, Procedure)),
     relation("show function status", ROUTINE_STATUS, |l| routine_status(l, Function)),
     relation("show create procedure", "Procedure sql_mode Create-Procedure character_set_client collation_connection Database-Collation",
@@ -112,4 +106,26 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |l| Ok(picked(character_sets(l)?, &[0, 2, 1, 3]))),
     relation("show engines", "Engine Support Comment Transactions XA Savepoints", engines),
     relation("show grants", "Grants-for-", grants::rows),
+    relation("show create user", "CREATE-USER-for-", grant_tables::create_user),
+    relation("show privileges", "Privilege Context Comment", |_| Ok(privileges::grantable())),
+    relation("show plugins", "Name Status Type Library License", |_| Ok(picked(server::plugins()?, &[0, 2, 3, 5, 9]))),
+    relation("show engine status", "Type Name Status", status::engine_report),
+    relation("show global status", "Variable_name Value", |l| status::variables(l, true, true)),
+    relation("show session status", "Variable_name Value", |l| status::variables(l, false, true)),
+    relation("show global variables", "Variable_name Value", |l| server::variables(l, true)),
+    relation("show session variables", "Variable_name Value", |l| server::variables(l, false)),
+    relation("show replica status",
+        "Replica_IO_State Source_Host Source_User Source_Port:int8 Connect_Retry:int8 Source_Log_File \
+         Read_Source_Log_Pos:int8 Relay_Log_File Relay_Log_Pos:int8 Relay_Source_Log_File Replica_IO_Running \
+         Replica_SQL_Running Replicate_Do_DB Replicate_Ignore_DB Replicate_Do_Table Replicate_Ignore_Table \
+         Replicate_Wild_Do_Table Replicate_Wild_Ignore_Table Last_Errno:int8 Last_Error Skip_Counter:int8 \
+         Exec_Source_Log_Pos:int8 Relay_Log_Space:int8 Until_Condition Until_Log_File Until_Log_Pos:int8 \
+         Source_SSL_Allowed Source_SSL_CA_File Source_SSL_CA_Path Source_SSL_Cert Source_SSL_Cipher Source_SSL_Key \
+         Seconds_Behind_Source:int8 Source_SSL_Verify_Server_Cert Last_IO_Errno:int8 Last_IO_Error Last_SQL_Errno:int8 \
+         Last_SQL_Error Replicate_Ignore_Server_Ids Source_Server_Id:int8 Source_UUID Source_Info_File SQL_Delay:int8 \
+         SQL_Remaining_Delay:int8 Replica_SQL_Running_State Source_Retry_Count:int8 Source_Bind Last_IO_Error_Timestamp \
+         Last_SQL_Error_Timestamp Source_SSL_Crl Source_SSL_Crlpath Retrieved_Gtid_Set Executed_Gtid_Set \
+         Auto_Position:int8 Replicate_Rewrite_DB Channel_Name Source_TLS_Version Source_public_key_path \
+         Get_Source_public_key:int8 Network_Namespace",
+        server::replica_status),
 ];

@@ -1,12 +1,15 @@
 //! The rows about tables, columns, indexes and views.
 
 use aurora_datum::{Datum, Error, Result, SqlMode, SqlState};
-use aurora_sql_catalog::View;
+use aurora_engine::Table;
+use aurora_session::Via;
+use aurora_sql_catalog::error::{OrSql, unless_unreadable};
 use aurora_sql_catalog::mysql::partitions::{Partitioning, method_name, with_names_of};
 use aurora_sql_catalog::mysql::{
     Collation, IntSize, KeyKind, KeySource, MySqlColumn, MySqlDefault, MySqlTable, MySqlType,
     RowText, mysql_name, mysql_string,
 };
+use aurora_sql_catalog::{MYSQL_DATABASE, Used, View};
 use aurora_sql_syntax::Privileges;
 use aurora_sql_syntax::mysql::AccountName;
 use aurora_sql_syntax::mysql::ddl::partitions::Scheme;
@@ -22,18 +25,65 @@ pub(super) fn named(of: &Listed, rest: Vec<Datum>) -> Vec<Datum> {
     [row![CATALOG, of.name.database, of.name.name], rest].concat()
 }
 
-/// The number of rows is that of the last ANALYZE TABLE. Sizes and times are not known.
+/// An estimate of a table's rows, and the bytes of the table and of its indexes.
+fn sizes(listing: &Listing<'_>, table: &Table) -> Result<[u64; 3]> {
+    if !listing.wants_sizes {
+        return Ok([0; 3]);
+    }
+    let (db, waiter) = (listing.db, Via(listing.host));
+    let size = db.step(waiter, |engine| engine.table_size(table, engine.readable()));
+    let Some(size) = unless_unreadable(size.or_sql())? else {
+        return Ok([0; 3]);
+    };
+    let rows = match size.rows {
+        Some(counted) => counted,
+        None => {
+            let rows = db.step(waiter, |engine| engine.estimate_rows(table, &[], None));
+            unless_unreadable(rows.or_sql())?.map_or(0, |rows| rows.round() as u64)
+        }
+    };
+    let index_bytes = size.index_bytes.iter().map(|(_, bytes)| bytes).sum();
+    Ok([rows, size.bytes, index_bytes])
+}
+
+/// Times are not known.
 pub(super) fn table(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
     let Some(table) = of.table() else {
+        let rest = match of.kind() {
+            "BASE TABLE" => {
+                let engine = if of.name.database == MYSQL_DATABASE {
+                    "InnoDB"
+                } else {
+                    "PERFORMANCE_SCHEMA"
+                };
+                row![
+                    engine,
+                    10,
+                    "Dynamic",
+                    0,
+                    0,
+                    0,
+                    0,
+                    0,
+                    0,
+                    (),
+                    (),
+                    (),
+                    (),
+                    of.shape.collation.name(),
+                    (),
+                    ""
+                ]
+            }
+            _ => vec![Datum::Null; 16],
+        };
         let comment = of.view().map_or("", |_| "VIEW");
-        let rest = [row![of.kind()], vec![Datum::Null; 16], row![comment]];
-        return Ok(vec![named(of, rest.concat())]);
+        return Ok(vec![named(
+            of,
+            [row![of.kind()], rest, row![comment]].concat(),
+        )]);
     };
-    let rows = table
-        .definition
-        .statistics
-        .as_ref()
-        .map(|of| of.rows as i64);
+    let [rows, bytes, index_bytes] = sizes(listing, table)?;
     let format = of.shape.row_format.as_deref();
     let shown = format.map_or("Dynamic".to_owned(), |name| {
         name[..1].to_owned() + &name[1..].to_lowercase()
@@ -51,10 +101,10 @@ pub(super) fn table(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
             10,
             shown,
             rows,
-            (),
-            (),
+            bytes.checked_div(rows).unwrap_or(0),
+            bytes,
             0,
-            (),
+            index_bytes,
             0,
             listing.next_number_of(of)?,
             (),
@@ -268,15 +318,34 @@ pub(super) fn view(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
     Ok(Vec::from_iter(row))
 }
 
+/// The tables and views that a view names.
+pub(super) fn view_sources(listing: &Listing<'_>, of: &Listed) -> Rows {
+    let Some((_, view)) = of.view().filter(|_| may_show(listing, of)) else {
+        return Rows::new();
+    };
+    let is_relation = |target| matches!(target, Used::Table(_) | Used::Relation(_) | Used::System);
+    let uses = (view.uses.iter()).filter(|used| !used.is_of_fields() && is_relation(used.target));
+    let mut names = Vec::from_iter(uses.map(|used| &used.name));
+    names.sort();
+    names.dedup();
+    Vec::from_iter(
+        names
+            .iter()
+            .map(|name| named(of, row![CATALOG, name.database, name.name])),
+    )
+}
+
 pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
     let of = listing.shown_relation()?;
     let Some(table) = of.table() else {
-        return Err(Error::unsupported(
-            "SHOW CREATE TABLE of a relation of information_schema",
-        ));
+        listing.check_built_in_for_dump(&of.name)?;
+        return Ok(vec![row![
+            of.name.name,
+            of.shape.create_table(&of.name, None)
+        ]]);
     };
     let find = |name: &str| Some(listing.catalog.table(name).ok()??.table().clone());
-    let own = listing.shape_for_dump(table, of.shape.clone());
+    let own = listing.shape_for_dump(table, MySqlTable::clone(&of.shape));
     let mut portable = own.clone().portable(table, &find);
     let refusal = listing.check_table_for_dump(table, &own, &portable)?;
     listing.carry_types(table, &mut portable)?;

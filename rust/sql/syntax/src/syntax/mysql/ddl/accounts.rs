@@ -10,6 +10,18 @@ use crate::syntax::mysql::AccountName;
 use crate::syntax::tokens::is_word;
 use crate::syntax::{RoleName, RoleOptions, refuse};
 
+/// Those about passwords state what always holds here.
+#[rustfmt::skip]
+const ACCOUNT_OPTIONS: &[&str] = &[
+    "account lock", "account unlock", "password expire never", "password expire default", "password history default",
+    "password reuse interval default", "password require current default", "password require current optional",
+];
+
+#[rustfmt::skip]
+const RESOURCES: &[&str] = &[
+    "max_user_connections", "max_queries_per_hour", "max_updates_per_hour", "max_connections_per_hour",
+];
+
 impl Words<'_> {
     /// Returns `None` for any other kind of statement.
     pub(super) fn account_statement(&mut self) -> Result<Option<AccountStatement>> {
@@ -113,6 +125,8 @@ impl Words<'_> {
                     options.masked_hashes = text.starts_with(MASKED_PREFIX).then_some(text);
                     let is_foreign = options.password.is_none() && options.masked_hashes.is_none();
                     refuse(&[(is_foreign, "another server's hash in place of a password")])?;
+                } else if options.has_native_password.is_some() && !words.is_next("by") {
+                    options.password = Some(None);
                 } else {
                     words.expect_word("by")?;
                     options.password = Some(Verifier::of_password(&words.string()?)?);
@@ -128,9 +142,11 @@ impl Words<'_> {
             }
         }
         self.take("require none");
-        self.take("password expire never");
-        if let Some(phrase) = self.take_any(&["account lock", "account unlock"]) {
-            can_log_in = Some(phrase == "account unlock");
+        let connection_limit = self.connection_limit_of_account()?;
+        while let Some(phrase) = self.take_any(ACCOUNT_OPTIONS) {
+            if phrase.starts_with("account") {
+                can_log_in = Some(phrase == "account unlock");
+            }
         }
         #[rustfmt::skip]
         self.refuse(&[
@@ -138,9 +154,32 @@ impl Words<'_> {
             "comment", "attribute",
         ])?;
         for (_, options) in &mut users {
-            options.can_log_in = can_log_in;
+            (options.can_log_in, options.connection_limit) = (can_log_in, connection_limit);
         }
         Ok(users)
+    }
+
+    /// The clause `WITH`, in which 0 stands for no limit. Only connections can have one.
+    #[expect(
+        clippy::option_option,
+        reason = "a role's options have it in this form"
+    )]
+    fn connection_limit_of_account(&mut self) -> Result<Option<Option<u32>>> {
+        let mut limit = None;
+        if self.take("with") {
+            let count = self.rest.len();
+            while let Some(name) = self.take_any(RESOURCES) {
+                let number = u32::try_from(self.number()?).unwrap_or(u32::MAX);
+                match name {
+                    "max_user_connections" => {
+                        limit = Some((number > 0).then_some(number.min(i32::MAX.cast_unsigned())))
+                    }
+                    _ => refuse(&[(number > 0, "a limit per hour")])?,
+                }
+            }
+            self.require(self.rest.len() < count)?;
+        }
+        Ok(limit)
     }
 
     fn granting(&mut self, is_revoke: bool) -> Result<AccountStatement> {
