@@ -91,6 +91,7 @@ nav:
           - reference/mysql/differences.md
           - reference/mysql/schema.md
           - reference/mysql/sessions.md
+          - reference/mysql/catalog.md
           - reference/mysql/replication.md
       - reference/types.md
       - reference/expressions.md
