@@ -76,6 +76,19 @@ def old(tmp_path):
     return unpack(FORMAT_14, "privileges", tmp_path)
 
 
+def test_owners_have_maintain_on_what_they_had_granted_and_others_do_not(old):
+    may = "SELECT has_table_privilege('{}', '{}', 'MAINTAIN')"
+    listed = "SELECT relacl[1]::text FROM pg_class WHERE relname IN ('shared', 'total') AND relacl IS NOT NULL"
+    with au.open(old, create=False) as db:
+        assert set(db.sql(listed).to_list()) == {("admin=arwdDxtm/admin",)}
+        assert db.sql(may.format("bob", "shared")).to_list() == [(False,)]
+        db.sql("ALTER TABLE shared OWNER TO cy")
+        assert db.sql(may.format("cy", "shared")).to_list() == [(True,)]
+        db.sql("REVOKE MAINTAIN ON shared FROM cy")
+    with au.open(old, create=False) as db:
+        assert db.sql(may.format("cy", "shared")).to_list() == [(False,)]
+
+
 def test_nobody_is_locked_out(old):
     with au.open(old, create=False) as db, serving(db) as server:
         with server.connect(user="bob") as bob:

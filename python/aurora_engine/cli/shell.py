@@ -43,7 +43,7 @@ _COLUMNS = """
     WHERE attrelid = $1::regclass AND attnum > 0 ORDER BY attnum"""
 _MEMBERS = """
     SELECT conname AS name, pg_get_constraintdef(oid, true) AS definition
-    FROM pg_constraint WHERE conrelid = $1::regclass
+    FROM pg_constraint WHERE conrelid = $1::regclass AND contype <> 'n'
     UNION ALL
     SELECT relname, pg_get_indexdef(oid, 0, true) FROM pg_index JOIN pg_class ON oid = indexrelid
     WHERE indrelid = $1::regclass AND oid NOT IN (SELECT conindid FROM pg_constraint WHERE contype IN ('p', 'u'))

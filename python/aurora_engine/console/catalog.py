@@ -39,7 +39,7 @@ _MEMBERS = {
     ),
     "constraint": (
         "SELECT n.nspname, c.relname, k.conname, pg_catalog.pg_get_constraintdef(k.oid), k.convalidated "
-        f"FROM pg_catalog.pg_constraint k {_RELATION.format('k.conrelid')} WHERE {_OWN}"
+        f"FROM pg_catalog.pg_constraint k {_RELATION.format('k.conrelid')} WHERE k.contype::text <> 'n' AND {_OWN}"
     ),
     "index": (
         "SELECT n.nspname, c.relname, x.relname, pg_catalog.pg_get_indexdef(i.indexrelid), i.indisvalid "

@@ -159,7 +159,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
     pub fn require_member(&self, role: &User, database: &str) -> Result<()> {
         permit_if(
             self.is_superuser || self.objects.can_become(self.role, role.oid, database),
-            format_args!("must be member of role \"{}\"", role.name),
+            format_args!("must be able to SET ROLE \"{}\"", role.name),
         )
     }
 

@@ -34,6 +34,8 @@ pub struct SqlColumn {
     pub generated: Option<bool>,
     /// Set if its values are computed from the other columns.
     pub generation: Option<Arc<Generation>>,
+    /// Whether PostgreSQL's dialect has declared it as a virtual generated column.
+    pub is_virtual: bool,
     /// `None` for the database's.
     pub collation: Option<&'static TextCollation>,
     /// Set if a statement in MySQL's dialect has declared it.
@@ -68,6 +70,7 @@ impl SqlColumn {
             hidden: false,
             generated: None,
             generation: None,
+            is_virtual: false,
             collation: None,
             mysql: None,
         })
@@ -101,6 +104,7 @@ impl SqlColumn {
             default: ColumnDefault::None,
             hidden: declaration.hidden,
             generation: declaration.generation.clone().map(Arc::new),
+            is_virtual: false,
             collation: TextCollation::declared(&declaration.collation),
             generated: table
                 .definition
@@ -109,6 +113,11 @@ impl SqlColumn {
             mysql: None,
         };
         column.mysql = column.declared_in(table, table.schema.columns()[position].id);
+        column.is_virtual = column.generation.is_some()
+            && column.mysql_generated().is_none()
+            && (table.definition)
+                .annotation(column_subject(table, position), note::VIRTUAL)
+                .is_some();
         column.default = match (&declaration.default, table.default_of(position)) {
             _ if table.auto.map(usize::from) == Some(position) => ColumnDefault::Auto {
                 always: declaration.always,

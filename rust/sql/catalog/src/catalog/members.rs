@@ -39,6 +39,13 @@ pub mod note {
     /// The column is an identity column with a sequence of its own. The text is [`ALWAYS`] or empty.
     pub const GENERATED: &str = "generated";
     pub const ALWAYS: &str = "always";
+    /// The generated column is VIRTUAL. The engine stores its values all the same.
+    pub const VIRTUAL: &str = "virtual";
+    /// The name of a column's NOT NULL constraint, unless the names of the table and the column imply it.
+    pub const NOT_NULL: &str = "not null";
+    pub const NOT_NULL_COMMENT: &str = "not null comment";
+    /// A partition has declared the constraint itself, so it outlasts that of the parent.
+    pub const NOT_NULL_LOCAL: &str = "not null local";
     /// The name of the auto-increment column's sequence.
     pub const SEQUENCE: &str = "sequence";
     pub const SEQUENCE_COMMENT: &str = "sequence comment";

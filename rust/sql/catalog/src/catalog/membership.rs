@@ -45,9 +45,9 @@ impl Actor<'_> {
     /// Whether privileges pass along a membership of `member`, whose OID is given. An active role brings all of its own.
     fn inherits(self, oid: u32, member: &Role, of: &Membership) -> bool {
         match self.active_roles {
-            _ if oid != self.oid => member.inherits,
-            Some(active) => active.contains(&of.role),
-            None => member.inherits && !of.is_dormant,
+            _ if oid != self.oid => of.is_inherited_by(member),
+            Some(active) => active.contains(&of.role) && of.is_usable_by(member),
+            None => of.is_inherited_by(member) && !of.is_dormant,
         }
     }
 }
@@ -137,7 +137,6 @@ impl Objects {
         let mut roles = self.inherited(role);
         if let Some(owner) = self.database_owner(database)
             && roles.contains(&owner)
-            && self.role(owner).is_some_and(|owner| owner.inherits)
         {
             roles.push(DATABASE_OWNER);
         }
@@ -158,11 +157,25 @@ impl Objects {
 
     /// Whether SET ROLE can make `member` into `role` within a database.
     pub fn can_become(&self, member: u32, role: u32, database: &str) -> bool {
+        self.leads_to(member, (role, database), |of| !of.forbids_set)
+    }
+
+    /// Whether it is a member within a database, with whatever options.
+    pub fn is_member(&self, member: u32, role: u32, database: &str) -> bool {
+        self.leads_to(member, (role, database), |_| true)
+    }
+
+    fn leads_to(
+        &self,
+        member: u32,
+        (role, database): (u32, &str),
+        follows: fn(&Membership) -> bool,
+    ) -> bool {
         let owner = self
             .database_owner(database)
             .filter(|_| role == DATABASE_OWNER);
         let is_it = |own: &u32| *own == role || Some(*own) == owner;
-        self.is_superuser(member) || self.memberships(member).iter().any(is_it)
+        self.is_superuser(member) || self.reach(member, |_, _, of| follows(of)).iter().any(is_it)
     }
 
     /// [`Objects::has_privileges_of`] for a role that may be `pg_database_owner`.

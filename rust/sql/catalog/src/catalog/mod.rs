@@ -16,6 +16,7 @@ mod membership;
 mod multimap;
 pub mod mysql;
 mod names;
+mod not_null;
 mod object_edits;
 mod object_reads;
 mod object_set;
@@ -27,6 +28,7 @@ mod references;
 mod removed_settings;
 mod rights;
 mod role;
+mod role_grants;
 pub mod routines;
 mod sequence;
 mod storage;
@@ -67,6 +69,7 @@ pub use names::{
     MYSQL_DATABASE, PERFORMANCE_SCHEMA, PG_CATALOG, PUBLIC, SearchPath, USER, User, generated_name,
     is_system_schema, short_name,
 };
+pub use not_null::{NotNull, domain_not_null, has_other_constraint};
 pub use object_edits::{ObjectEdit, ObjectEdits, write_objects};
 pub use object_reads::ObjectStates;
 pub use object_set::count_catalog_work;
@@ -79,6 +82,7 @@ pub use references::table_references;
 pub use removed_settings::is_removed_setting;
 pub use rights::{EVERYONE, Grant, Rights, policies};
 pub use role::{Membership, Role};
+pub use role_grants::Grants;
 pub use routines::{
     BodyForm, Language, Parameter, ParameterMode, Routine, RoutineKind, is_writing_function,
 };

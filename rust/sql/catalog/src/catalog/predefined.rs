@@ -20,11 +20,16 @@ const EXECUTE_SERVER_PROGRAM: u32 = 4571;
 pub const DATABASE_OWNER: u32 = 6171;
 pub const READ_ALL_DATA: u32 = 6181;
 const WRITE_ALL_DATA: u32 = 6182;
+pub const MAINTAIN: u32 = 6337;
+/// These three add nothing, because there are no reserved connections, subscriptions or autovacuum workers.
+const USE_RESERVED_CONNECTIONS: u32 = 4550;
+const CREATE_SUBSCRIPTION: u32 = 6304;
+const SIGNAL_AUTOVACUUM_WORKER: u32 = 6392;
 /// Its members may read the past of what they may read now. PostgreSQL leaves this OID unused.
 pub(crate) const READ_PAST: u32 = 9001;
 
 /// Each has the roles that it is a member of.
-const ALL: [(u32, &str, &[u32]); 13] = [
+const ALL: [(u32, &str, &[u32]); 17] = [
     (
         MONITOR,
         "pg_monitor",
@@ -41,6 +46,10 @@ const ALL: [(u32, &str, &[u32]); 13] = [
     (DATABASE_OWNER, "pg_database_owner", &[]),
     (READ_ALL_DATA, "pg_read_all_data", &[]),
     (WRITE_ALL_DATA, "pg_write_all_data", &[]),
+    (MAINTAIN, "pg_maintain", &[]),
+    (USE_RESERVED_CONNECTIONS, "pg_use_reserved_connections", &[]),
+    (CREATE_SUBSCRIPTION, "pg_create_subscription", &[]),
+    (SIGNAL_AUTOVACUUM_WORKER, "pg_signal_autovacuum_worker", &[]),
     (READ_PAST, "aurora_read_past", &[]),
 ];
 
@@ -48,15 +57,18 @@ pub fn is_predefined(role: u32) -> bool {
     ALL.iter().any(|of| of.0 == role)
 }
 
+/// Whether the releases before feature level 17 lack it.
+pub(super) fn needs_level_17(role: u32) -> bool {
+    matches!(
+        role,
+        MAINTAIN | USE_RESERVED_CONNECTIONS | CREATE_SUBSCRIPTION | SIGNAL_AUTOVACUUM_WORKER
+    )
+}
+
 /// Their OIDs, names and attributes.
 pub(super) fn roles() -> impl Iterator<Item = (u32, &'static str, Role)> {
     ALL.into_iter().map(|(oid, name, parents)| {
-        let membership = |&role: &u32| Membership {
-            role,
-            grantor: ADMIN,
-            is_admin: false,
-            is_dormant: false,
-        };
+        let membership = |&role: &u32| Membership::new(role, ADMIN);
         let role = Role {
             inherits: true,
             member_of: parents.iter().map(membership).collect(),
@@ -75,6 +87,7 @@ pub(super) fn privileges(role: u32, kind: Securable) -> Privileges {
             Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE
         }
         (WRITE_ALL_DATA, Securable::Sequence) => Privileges::UPDATE,
+        (MAINTAIN, Securable::Table) => Privileges::MAINTAIN,
         _ => Privileges::NONE,
     }
 }

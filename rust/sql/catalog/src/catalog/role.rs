@@ -1,17 +1,18 @@
 //! What is stored of a role.
 
-use aurora_sql_syntax::RoleOptions;
 use aurora_sql_syntax::password::{MySqlVerifier, Verifier};
+use aurora_sql_syntax::{MemberOptions, RoleOptions};
 use serde::{Deserialize, Serialize};
 
 use super::mysql::MySqlGrants;
+use super::predefined;
 
 #[derive(Clone, Default, Debug, Serialize, Deserialize)]
 pub struct Role {
     pub is_superuser: bool,
     pub creates_databases: bool,
     pub creates_roles: bool,
-    /// Whether it has the privileges of the roles that it is a member of, without SET ROLE.
+    /// The default for [`Membership::inherits`].
     pub inherits: bool,
     pub can_log_in: bool,
     /// BYPASSRLS
@@ -39,15 +40,61 @@ pub struct Role {
     pub mysql_grants: MySqlGrants,
 }
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Membership {
     pub role: u32,
+    /// As it is stored. See [`super::Grants`] for the one that counts.
     pub grantor: u32,
     /// Whether the member may grant and revoke the role.
     pub is_admin: bool,
     /// Whether it counts only after SET ROLE. MySQL's dialect grants a role so, until it becomes a default role.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_dormant: bool,
+    /// Whether the member has the role's privileges without SET ROLE. `None` stands for [`Role::inherits`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherits: Option<bool>,
+    /// Whether it was granted WITH SET FALSE.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub forbids_set: bool,
+}
+
+impl Membership {
+    /// One with the default options.
+    pub fn new(role: u32, grantor: u32) -> Membership {
+        Membership {
+            role,
+            grantor,
+            is_admin: false,
+            is_dormant: false,
+            inherits: None,
+            forbids_set: false,
+        }
+    }
+
+    /// Its option INHERIT.
+    pub fn is_inherited_by(&self, member: &Role) -> bool {
+        self.inherits.unwrap_or(member.inherits)
+    }
+
+    /// Whether the member can get the role's privileges at all, and does not just administer it.
+    pub fn is_usable_by(&self, member: &Role) -> bool {
+        !self.forbids_set || self.is_inherited_by(member)
+    }
+
+    /// Sets the options that are given.
+    pub fn set(&mut self, options: MemberOptions, member: &Role) {
+        self.is_admin = options.is_admin.unwrap_or(self.is_admin);
+        self.forbids_set = options.can_set.map_or(self.forbids_set, |can_set| !can_set);
+        self.inherits = (options.inherits.or(self.inherits)).filter(|own| *own != member.inherits);
+    }
+
+    /// Whether the releases before that feature level would give it another effect.
+    pub fn needs_level_17(&self) -> bool {
+        self.is_dormant
+            || self.inherits.is_some()
+            || self.forbids_set
+            || predefined::needs_level_17(self.role)
+    }
 }
 
 impl Role {
@@ -73,7 +120,7 @@ impl Role {
         let active = self
             .member_of
             .iter()
-            .filter(|of| self.inherits && !of.is_dormant);
+            .filter(|of| of.is_inherited_by(self) && !of.is_dormant);
         active.map(|of| of.role)
     }
 
@@ -103,11 +150,17 @@ impl Role {
                 }),
             ),
         };
+        // INHERIT is only the default for later grants.
+        let inherits = options.inherits.unwrap_or(old.inherits);
+        let member_of = Vec::from_iter(old.member_of.iter().map(|of| Membership {
+            inherits: Some(of.inherits.unwrap_or(old.inherits)).filter(|own| *own != inherits),
+            ..*of
+        }));
         Role {
             is_superuser: options.is_superuser.unwrap_or(old.is_superuser),
             creates_databases: options.creates_databases.unwrap_or(old.creates_databases),
             creates_roles: options.creates_roles.unwrap_or(old.creates_roles),
-            inherits: options.inherits.unwrap_or(old.inherits),
+            inherits,
             can_log_in: options.can_log_in.unwrap_or(old.can_log_in),
             password: options.password.clone().unwrap_or(old.password),
             mysql_password,
@@ -115,7 +168,7 @@ impl Role {
             has_native_password,
             was_dropped: old.was_dropped && options.can_log_in != Some(true),
             bypasses_policies: options.bypasses_policies.unwrap_or(old.bypasses_policies),
-            member_of: old.member_of,
+            member_of,
             mysql_grants: old.mysql_grants,
         }
     }

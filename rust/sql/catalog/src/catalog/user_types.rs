@@ -34,6 +34,10 @@ pub(super) enum StoredDefinition {
     Domain {
         base: StoredType,
         not_null: bool,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        not_null_name: Option<String>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        not_null_comment: Option<String>,
         default: Option<StoredExpr>,
         checks: Vec<StoredCheck>,
     },
@@ -147,6 +151,8 @@ impl StoredDefinition {
             Definition::Domain(domain) => StoredDefinition::Domain {
                 base: StoredType::of(domain.base, domain.modifier),
                 not_null: domain.not_null,
+                not_null_name: domain.not_null_name.clone(),
+                not_null_comment: domain.not_null_comment.clone(),
                 default: domain.default.as_ref().map(StoredExpr::of),
                 checks: domain.checks.iter().map(check).collect(),
             },
@@ -191,6 +197,8 @@ impl StoredDefinition {
             StoredDefinition::Domain {
                 base,
                 not_null,
+                not_null_name,
+                not_null_comment,
                 default,
                 checks,
             } => {
@@ -200,6 +208,8 @@ impl StoredDefinition {
                     base,
                     modifier,
                     not_null,
+                    not_null_name,
+                    not_null_comment,
                     default,
                     checks: checks.into_iter().map(check).collect::<Option<_>>()?,
                 })

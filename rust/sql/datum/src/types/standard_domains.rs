@@ -29,7 +29,10 @@ static ALL: LazyLock<Vec<Type>> = LazyLock::new(|| {
         let check = check.map(|(name, text): (&str, &str)| DomainCheck {
             oid: oid + 1, name: name.to_owned(), condition: expr(text), is_valid: true, comment: None,
         });
-        let domain = Domain { base, modifier, not_null: false, default: default.map(expr), checks: Vec::from_iter(check) };
+        let domain = Domain {
+            base, modifier, not_null: false, not_null_name: None, not_null_comment: None, default: default.map(expr),
+            checks: Vec::from_iter(check),
+        };
         UserType::intern(oid, name, &Definition::Domain(domain))
     }).collect()
 });

@@ -63,6 +63,10 @@ pub struct Domain {
     pub modifier: Modifier,
     /// Whether it refuses null.
     pub not_null: bool,
+    /// The name of that constraint, unless the domain's name implies it.
+    pub not_null_name: Option<String>,
+    /// The comment on that constraint.
+    pub not_null_comment: Option<String>,
     /// The default of the columns that have none of their own.
     pub default: Option<DomainExpr>,
     /// In the order of their names, which is the order in which they are tested.

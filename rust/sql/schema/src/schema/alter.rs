@@ -8,8 +8,8 @@ use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::materialized::refuse_materialized;
 use aurora_sql_catalog::partitions::parent_id;
 use aurora_sql_catalog::{
-    Serial, SqlColumn, SqlTable, constraint_member, has_key, is_unique_constraint, no_relation,
-    note, primary_key, tuning, visible_column, visible_indexes,
+    NotNull, Serial, SqlColumn, SqlTable, constraint_member, has_key, is_unique_constraint,
+    no_relation, note, primary_key, tuning, visible_column, visible_indexes,
 };
 use aurora_sql_plan::Expr;
 use aurora_sql_syntax::error::fail;
@@ -21,6 +21,7 @@ use super::Ddl;
 use super::columns::is_identity;
 use super::constraints::{Constraint, Kind, Target, timing};
 use super::create::second_primary_key;
+use super::keys::check_virtual_keys;
 use super::names::{Names, index_specs};
 use super::objects::{Found, Item};
 use super::rewrite::Rewrite;
@@ -155,6 +156,16 @@ impl Ddl<'_> {
                     .into_iter()
                     .try_for_each(|table| self.altering(table).drop_expression(column, *if_exists))
             }
+            TableAction::SetExpression(column, tree) => {
+                let table = alteration()?.table;
+                let tables = if alter.is_only {
+                    vec![table]
+                } else {
+                    self.lock_tree(table)?
+                };
+                (tables.into_iter())
+                    .try_for_each(|table| self.altering(table).set_expression(column, tree))
+            }
             TableAction::SwitchTriggers { which, mode } => {
                 alteration()?.switch_triggers(which, *mode, alter.is_only)
             }
@@ -186,7 +197,9 @@ impl Ddl<'_> {
         }
         for name in names {
             let alteration = self.altering(self.lock_beside_writers(&table.name)?);
-            alteration.validate_constraint(&alteration.member(&name))?;
+            if NotNull::named(alteration.table.table(), &name).is_none() {
+                alteration.validate_constraint(&alteration.member(&name))?;
+            }
         }
         Ok(true)
     }
@@ -228,6 +241,7 @@ fn pass(action: &TableAction) -> u8 {
             return 0;
         }
         TableAction::DropExpression(..) => return 0,
+        TableAction::SetExpression(..) => return 3,
         _ => return 6,
     };
     match action {
@@ -268,6 +282,23 @@ pub(super) fn no_constraint(table: &SqlTable, name: &str) -> Error {
 
 impl Alteration<'_> {
     pub fn act(&mut self, action: &Action, clauses: &Clauses) -> Result<()> {
+        let before = self.table.table().clone();
+        self.run_action(action, clauses)?;
+        let (Action::AddColumn { .. }
+        | Action::AddConstraint { .. }
+        | Action::AlterColumn {
+            op: AlterColumnOperation::SetNotNull,
+            ..
+        }) = action
+        else {
+            return Ok(());
+        };
+        self.reload()?;
+        check_virtual_keys(&self.table, Some(&before))?;
+        self.name_added_not_nulls(&before, action, clauses)
+    }
+
+    fn run_action(&mut self, action: &Action, clauses: &Clauses) -> Result<()> {
         let cascades = |behavior: &Option<DropBehavior>| *behavior == Some(DropBehavior::Cascade);
         match action {
             Action::AddColumn {
@@ -341,9 +372,11 @@ impl Alteration<'_> {
                 old_column_name,
                 new_column_name,
             } => {
-                self.ddl.position(&self.table.columns, old_column_name)?;
+                let position = self.ddl.position(&self.table.columns, old_column_name)?;
                 let to = self.ddl.new_name(new_column_name)?;
                 self.check_new_name(&to)?;
+                self.ddl
+                    .keep_not_null_names(self.table.table(), Some(position))?;
                 self.alter(Alter::RenameColumn {
                     name: name_of(old_column_name),
                     to,
@@ -353,12 +386,16 @@ impl Alteration<'_> {
         }
     }
 
+    pub fn is_identity(&self, position: usize) -> bool {
+        self.table.columns[position].generated.is_some()
+            || Serial::of(self.table.table())
+                .is_some_and(|serial| serial.is_identity && serial.position == position)
+    }
+
     /// Looks after what depends on a column, and then alters it.
     pub fn act_on_column(&mut self, name: &ast::Ident, op: &AlterColumnOperation) -> Result<()> {
         let position = self.position_of(name)?;
-        let is_identity = self.table.columns[position].generated.is_some()
-            || Serial::of(self.table.table())
-                .is_some_and(|serial| serial.is_identity && serial.position == position);
+        let is_identity = self.is_identity(position);
         match op {
             AlterColumnOperation::AddGenerated {
                 generated_as,

@@ -289,6 +289,7 @@ impl Alteration<'_> {
         let old = &table.columns[position];
         let mut new = SqlColumn {
             nullable: old.nullable,
+            is_virtual: old.is_virtual,
             ..SqlColumn::new(old.name.clone(), ty, modifier)?
         };
         new.collation =

@@ -7,6 +7,7 @@ use aurora_sql_syntax::{name_of, parse_sequence_options};
 use sqlparser::ast::{self, ColumnOption, GeneratedAs, SequenceOptions};
 
 use super::constraints::Constraint;
+use super::keys::is_virtual;
 use super::{Ddl, reject};
 
 /// What the definition of a column says.
@@ -42,8 +43,9 @@ impl Ddl<'_> {
                 } => {
                     reject(&[(
                         *generated_as != GeneratedAs::ExpStored,
-                        "a generated column without STORED",
+                        "AS without GENERATED ALWAYS",
                     )])?;
+                    column.is_virtual = is_virtual(def);
                     defaults.push(ColumnDefault::None);
                 }
                 ColumnOption::Generated {

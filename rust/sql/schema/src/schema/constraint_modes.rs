@@ -9,7 +9,9 @@ use aurora_session::{Host, Transaction, Via};
 use aurora_sql_binder::Namespace;
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::partitions::{counterpart, parent_id};
-use aurora_sql_catalog::{EngineCatalog, FullName, SearchPath, Trigger, constraint_name, key_name};
+use aurora_sql_catalog::{
+    EngineCatalog, FullName, NotNull, SearchPath, Trigger, constraint_name, key_name,
+};
 use aurora_sql_syntax::error::{fail, undefined_object};
 
 use super::partitions::references::parts_of;
@@ -119,7 +121,7 @@ fn members_called(table: &Arc<Table>, name: &str) -> Vec<(String, Timing)> {
     }));
     all.extend(indexes);
     all.retain(|(own, _)| constraint_name(own) == name);
-    if all.is_empty() && key_name(table) == name {
+    if all.is_empty() && (key_name(table) == name || NotNull::named(table, name).is_some()) {
         all.push((name.to_owned(), Timing::Immediate));
     }
     all

@@ -17,9 +17,9 @@ use super::Ddl;
 use super::columns::{is_identity, serial_type};
 use super::constraints::{Constraint, Kind, Target};
 use super::create_as::Arguments;
-use super::keys::generation_of;
+use super::keys::{check_virtual_keys, generation_of, is_virtual};
 use super::names::{Names, check_new_column};
-use super::tables::{Tuned, parameter_text};
+use super::tables::{Tuned, declared_not_nulls, declares_not_null, parameter_text};
 
 /// The engine's limit.
 const COLUMNS_MAX: usize = 1024;
@@ -83,12 +83,17 @@ impl Ddl<'_> {
             }
         }
         self.create_declared(&name, &elements, &mut names)?;
+        let table = self.table(&name)?;
+        check_virtual_keys(&table, None)?;
+        self.name_not_nulls(table.table(), None, &declared_not_nulls(&elements))?;
         if let Some(key) = &create.partition_by {
             self.declare_partition_key(&name, key)?;
         }
         self.link_partitions(&name)?;
         if let (Some(parent), Some((_, bound))) = (&parent, &create.partition_of) {
             self.attach_partition(parent, &name, bound)?;
+            let is_own = |column: &str| declares_not_null(&create.elements, column);
+            self.mark_local_not_nulls(self.table(&name)?.table(), is_own, true)?;
         }
         for like in &likenesses {
             self.complete_likeness(&name, like)
@@ -132,6 +137,9 @@ impl Ddl<'_> {
         for element in elements {
             if let Element::Constraint(constraint, clauses) = element {
                 constraints.push(Constraint::of_table(constraint)?.with(clauses));
+            } else if let Element::NotNull(column, _) = element {
+                let position = self.position(&columns, column)?;
+                columns[position].nullable = false;
             }
         }
         let generations: Vec<_> = defs.iter().map(|def| generation_of(def)).collect();
@@ -156,13 +164,19 @@ impl Ddl<'_> {
             .try_for_each(|sequence| self.attach(name, sequence))
     }
 
-    /// Records the clauses STORAGE and COMPRESSION of a new column.
+    /// Records the clauses VIRTUAL, STORAGE and COMPRESSION of a new column.
     pub(super) fn note_storage(
         &self,
         table: &str,
         def: &ast::ColumnDef,
         clauses: &Clauses,
     ) -> Result<()> {
+        if is_virtual(def) {
+            let table = self.table(table)?;
+            let position = self.position(&table.columns, &def.name)?;
+            self.allow_format_17()?;
+            self.annotate_column(table.table(), position, note::VIRTUAL, Some(String::new()))?;
+        }
         let actions = [
             clauses.storage.clone().map(ColumnTuning::Storage),
             clauses.compression.clone().map(ColumnTuning::Compression),

@@ -132,6 +132,11 @@ impl<'a> Ddl<'a> {
         self.lock_checked(name, |table| self.require_owner_of(table))
     }
 
+    /// Locks a table that the session may maintain.
+    pub(super) fn lock_maintained(&self, name: &str) -> Result<Arc<SqlTable>> {
+        self.lock_checked(name, |table| self.require_on(table, Privileges::MAINTAIN))
+    }
+
     /// Keeps a role from being dropped until the transaction ends, because something is about to refer to it.
     pub(super) fn hold_role(&self, role: &User) -> Result<u32> {
         match role.oid {

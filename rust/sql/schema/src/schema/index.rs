@@ -12,6 +12,7 @@ use aurora_sql_syntax::tables::is_index_on_only;
 use sqlparser::ast;
 
 use super::constraints::Target;
+use super::keys::check_not_virtual;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
 
@@ -73,6 +74,21 @@ impl Ddl<'_> {
         }
         self.check_no_pending_events(&on, "CREATE INDEX")?;
         let _task = self.settings.begin_task(command, Some(&on));
+        if table.columns.iter().any(|of| of.is_virtual) {
+            for tree in columns
+                .iter()
+                .map(|part| &part.column.expr)
+                .chain(predicate)
+            {
+                let (value, _) = self.bind_on_row(tree, &on, &table.columns, false)?;
+                check_not_virtual(&table.columns, value.slots(), "an index")?;
+            }
+            check_not_virtual(
+                &table.columns,
+                self.positions(&table.columns, include)?,
+                "an index",
+            )?;
+        }
         let target = Target::of(&table, &[]);
         let filter = predicate
             .as_ref()

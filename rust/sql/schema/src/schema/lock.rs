@@ -50,10 +50,11 @@ impl Ddl<'_> {
         } else {
             LockWaitPolicy::Wait
         };
-        let changes = Privileges::UPDATE | Privileges::DELETE | Privileges::TRUNCATE;
+        let changes =
+            Privileges::UPDATE | Privileges::DELETE | Privileges::TRUNCATE | Privileges::MAINTAIN;
         let any_of = match lock_mode {
-            Some(AccessShare) => Privileges::SELECT,
-            Some(RowExclusive) => Privileges::INSERT | changes,
+            Some(AccessShare) => Privileges::SELECT | Privileges::INSERT | changes,
+            Some(RowShare | RowExclusive) => Privileges::INSERT | changes,
             _ => changes,
         };
         for target in tables {

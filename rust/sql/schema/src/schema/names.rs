@@ -6,7 +6,7 @@ use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use aurora_engine::{Annotations, IndexSpec, SchemaChange, Subject, Table};
 use aurora_sql_catalog::error::{OrSql, already_exists, part_of_catalog};
 use aurora_sql_catalog::{
-    Catalog, FullName, NAMESAKE_SUFFIX, PG_TEMP, SqlColumn, generated_name, has_key,
+    Catalog, FullName, NAMESAKE_SUFFIX, NotNull, PG_TEMP, SqlColumn, generated_name, has_key,
     is_system_schema, is_unique_constraint, key_name, missing, no_relation, note, short_name,
     tuning, visible_column, visible_indexes,
 };
@@ -147,12 +147,12 @@ impl<'a> Names<'a> {
             self.claim_relation(&name)?;
         }
         let member = self.member_for(&name, suffix)?;
-        if !self.own.insert(member.clone()) {
-            let message = format!(
-                "constraint \"{name}\" for relation \"{}\" already exists",
-                self.table
-            );
-            return fail(SqlState::DUPLICATE_OBJECT, message);
+        let is_not_null = is_given
+            && !matches!(suffix, "idx" | "seq")
+            && (self.inventory.tables.get(&self.stored))
+                .is_some_and(|table| NotNull::named(table, &name).is_some());
+        if is_not_null || !self.own.insert(member.clone()) {
+            return repeated_constraint(SqlState::DUPLICATE_OBJECT, &name, &self.table);
         }
         Ok(member)
     }
@@ -180,6 +180,13 @@ impl<'a> Names<'a> {
         }
         Ok(name.to_owned())
     }
+}
+
+pub(super) fn repeated_constraint<T>(state: SqlState, name: &str, table: &str) -> Result<T> {
+    fail(
+        state,
+        format!("constraint \"{name}\" for relation \"{table}\" already exists"),
+    )
 }
 
 /// What would create a table's finished indexes again.

@@ -76,7 +76,7 @@ pub(super) fn write_partitioned(
                     match change {
                         RowChange::Insert(row)
                         | RowChange::InsertOrSkip(row)
-                        | RowChange::Upsert(row, _) => insert(row)?,
+                        | RowChange::Upsert(row, _) => insert(row, true)?,
                         RowChange::Update(..) | RowChange::Delete(_) => {
                             return Err(Error::unsupported(
                                 "changing a row of a partitioned table by its key",

@@ -71,8 +71,8 @@ pub use privileges::{Privileges, Securable};
 pub use queries::query_text;
 pub(crate) use reader::Reader;
 pub use roles::{
-    DatabaseLimits, GrantTarget, Granting, ListedPrivilege, RoleName, RoleOptions, RoleStatement,
-    SettingChange, may_hold_password,
+    DatabaseLimits, GrantTarget, Granting, ListedPrivilege, MemberOptions, RoleName, RoleOptions,
+    RoleStatement, SettingChange, may_hold_password,
 };
 pub use schema_elements::SchemaElement;
 pub(crate) use script::token_length;

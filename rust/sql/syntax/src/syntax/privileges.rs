@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct Privileges(u16);
 
 /// In the order in which PostgreSQL shows them.
-const NAMED: [(Privileges, char, &str); 12] = [
+const NAMED: [(Privileges, char, &str); 13] = [
     (Privileges::INSERT, 'a', "insert"),
     (Privileges::SELECT, 'r', "select"),
     (Privileges::UPDATE, 'w', "update"),
@@ -23,6 +23,7 @@ const NAMED: [(Privileges, char, &str); 12] = [
     (Privileges::CREATE, 'C', "create"),
     (Privileges::TEMPORARY, 'T', "temporary"),
     (Privileges::CONNECT, 'c', "connect"),
+    (Privileges::MAINTAIN, 'm', "maintain"),
 ];
 
 impl Privileges {
@@ -39,10 +40,15 @@ impl Privileges {
     pub const TEMPORARY: Privileges = Privileges(1 << 9);
     pub const CONNECT: Privileges = Privileges(1 << 10);
     pub const EXECUTE: Privileges = Privileges(1 << 11);
+    pub const MAINTAIN: Privileges = Privileges(1 << 12);
 
     /// Those of a table that also apply to its columns.
     pub const ON_COLUMNS: Privileges =
         Privileges(Self::INSERT.0 | Self::SELECT.0 | Self::UPDATE.0 | Self::REFERENCES.0);
+
+    /// Those of a table that the standard has. `information_schema` knows no others.
+    pub const STANDARD: Privileges =
+        Privileges(Self::ON_COLUMNS.0 | Self::DELETE.0 | Self::TRUNCATE.0 | Self::TRIGGER.0);
 
     /// The privilege with a letter of an access list.
     pub fn with_letter(letter: char) -> Option<Privileges> {
@@ -151,6 +157,7 @@ impl Securable {
                     | P::TRUNCATE
                     | P::REFERENCES
                     | P::TRIGGER
+                    | P::MAINTAIN
             }
             Securable::Sequence => P::SELECT | P::UPDATE | P::USAGE,
             Securable::Type => P::USAGE,

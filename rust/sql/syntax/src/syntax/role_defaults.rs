@@ -117,7 +117,7 @@ impl Reader<'_> {
                 names,
                 is_all_in: true,
             },
-            self.granting(is_revoke, "grant option", is_only_option)?,
+            self.granting(is_revoke, is_only_option)?,
         ))
     }
 }

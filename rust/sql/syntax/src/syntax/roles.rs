@@ -28,7 +28,7 @@ pub enum RoleStatement {
         is_optional: bool,
     },
     /// GRANT or REVOKE of roles.
-    Membership(Vec<RoleName>, Granting),
+    Membership(Vec<RoleName>, MemberOptions, Granting),
     /// GRANT or REVOKE of privileges. `None` stands for ALL.
     Privileges(Option<Privileges>, GrantTarget, Granting),
     /// The same if some privileges have lists of columns.
@@ -101,6 +101,25 @@ pub struct RoleOptions {
     pub admins: Option<Vec<RoleName>>,
 }
 
+/// The options of a membership that a statement sets. A REVOKE that sets none removes the membership.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct MemberOptions {
+    pub is_admin: Option<bool>,
+    pub inherits: Option<bool>,
+    pub can_set: Option<bool>,
+}
+
+impl MemberOptions {
+    fn named(&mut self, name: &str) -> Result<&mut Option<bool>> {
+        match name {
+            "admin" => Ok(&mut self.is_admin),
+            "inherit" => Ok(&mut self.inherits),
+            "set" => Ok(&mut self.can_set),
+            _ => syntax_error(format!("unrecognized role option \"{name}\"")),
+        }
+    }
+}
+
 /// What the two forms of GRANT and REVOKE share.
 #[derive(Debug)]
 pub struct Granting {
@@ -108,7 +127,7 @@ pub struct Granting {
     pub grantees: Vec<RoleName>,
     /// The role after GRANTED BY.
     pub grantor: Option<RoleName>,
-    /// GRANT also gives the right to pass it on. REVOKE takes only that right.
+    /// GRANT also gives the right to pass a privilege on. REVOKE takes only that right.
     pub is_option: bool,
     pub cascade: bool,
 }
@@ -136,7 +155,7 @@ impl RoleStatement {
             RoleStatement::ReassignOwned(..) => "REASSIGN OWNED",
             RoleStatement::DropOwned { .. } => "DROP OWNED",
             RoleStatement::Drop { .. } => "DROP ROLE",
-            RoleStatement::Membership(_, how) if how.is_revoke => "REVOKE ROLE",
+            RoleStatement::Membership(.., how) if how.is_revoke => "REVOKE ROLE",
             RoleStatement::Membership(..) => "GRANT ROLE",
             RoleStatement::Privileges(.., how) | RoleStatement::ColumnPrivileges(.., how)
                 if how.is_revoke =>
@@ -318,38 +337,60 @@ impl Reader<'_> {
     }
 
     fn grant(&mut self, is_revoke: bool) -> Result<RoleStatement> {
-        let is_on_object = (0..self.rest.len()).any(|at| begins_with(&self.rest[at..], "on"));
-        let option = if is_on_object {
-            "grant option"
-        } else {
-            "admin option"
-        };
-        let is_only_option = is_revoke && self.take(&format!("{option} for"));
-        let granting = |reader: &mut Self| reader.granting(is_revoke, option, is_only_option);
-        if is_on_object {
-            let (listed, target) = (self.listed_privileges()?, self.grant_target()?);
-            return Ok(match listed.iter().all(|(_, columns)| columns.is_empty()) {
-                true => RoleStatement::Privileges(united(&listed), target, granting(self)?),
-                false => RoleStatement::ColumnPrivileges(listed, target, granting(self)?),
-            });
+        if !(0..self.rest.len()).any(|at| begins_with(&self.rest[at..], "on")) {
+            return self.membership(is_revoke);
         }
-        let roles = self.comma_separated(Self::role_name)?;
-        Ok(RoleStatement::Membership(roles, granting(self)?))
+        let is_only_option = is_revoke && self.take("grant option for");
+        let (listed, target) = (self.listed_privileges()?, self.grant_target()?);
+        let how = self.granting(is_revoke, is_only_option)?;
+        Ok(match listed.iter().all(|(_, columns)| columns.is_empty()) {
+            true => RoleStatement::Privileges(united(&listed), target, how),
+            false => RoleStatement::ColumnPrivileges(listed, target, how),
+        })
     }
 
-    /// What follows the roles or the objects of a GRANT or a REVOKE.
-    pub(super) fn granting(
-        &mut self,
-        is_revoke: bool,
-        option: &str,
-        is_only_option: bool,
-    ) -> Result<Granting> {
+    fn membership(&mut self, is_revoke: bool) -> Result<RoleStatement> {
+        let mut options = MemberOptions::default();
+        if is_revoke && begins_with(self.rest.get(1..).unwrap_or_default(), "option for") {
+            *options.named(&self.name()?)? = Some(false);
+            self.skip(2);
+        }
+        let roles = self.comma_separated(Self::role_name)?;
+        let grantees = self.grantees(is_revoke)?;
+        if !is_revoke && self.take("with") {
+            self.comma_separated(|reader| {
+                let name = reader.name()?;
+                let value =
+                    reader.expect_choice([("option", true), ("true", true), ("false", false)])?;
+                options.named(&name).map(|option| *option = Some(value))
+            })?;
+        }
+        let how = self.granting_to(grantees, is_revoke, false)?;
+        Ok(RoleStatement::Membership(roles, options, how))
+    }
+
+    /// What follows the objects of a GRANT or a REVOKE.
+    pub(super) fn granting(&mut self, is_revoke: bool, is_only_option: bool) -> Result<Granting> {
+        let grantees = self.grantees(is_revoke)?;
+        let is_option = is_only_option || !is_revoke && self.take("with grant option");
+        self.granting_to(grantees, is_revoke, is_option)
+    }
+
+    fn grantees(&mut self, is_revoke: bool) -> Result<Vec<RoleName>> {
         self.expect_word(if is_revoke { "from" } else { "to" })?;
-        let grantees = self.comma_separated(|reader| {
+        self.comma_separated(|reader| {
             reader.take("group");
             reader.role_name()
-        })?;
-        let is_option = is_only_option || !is_revoke && self.take(&format!("with {option}"));
+        })
+    }
+
+    /// The last clauses of a GRANT or a REVOKE.
+    fn granting_to(
+        &mut self,
+        grantees: Vec<RoleName>,
+        is_revoke: bool,
+        is_option: bool,
+    ) -> Result<Granting> {
         let grantor = self.read_after("granted by", Self::role_name)?;
         let cascade = is_revoke && !self.take("restrict") && self.take("cascade");
         Ok(Granting {

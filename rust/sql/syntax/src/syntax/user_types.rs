@@ -16,7 +16,9 @@ pub const ALL_FIELDS: &str = "*";
 #[derive(Debug)]
 pub enum DomainAction {
     SetDefault(Option<String>),
-    SetNotNull(bool),
+    /// With the name of the constraint, if it is given.
+    SetNotNull(Option<String>),
+    DropNotNull,
     AddCheck {
         name: Option<String>,
         condition: String,
@@ -68,15 +70,15 @@ const CLAUSES: [&str; 12] = [
 impl Reader<'_> {
     /// What follows the name in CREATE DOMAIN.
     pub(super) fn domain(&mut self) -> Result<(DataType, Vec<DomainAction>)> {
-        use DomainAction::{SetDefault, SetNotNull};
+        use DomainAction::{DropNotNull, SetDefault, SetNotNull};
         self.take("as");
         let (base, mut clauses) = (self.type_before_clauses()?, Vec::new());
         while !self.rest.is_empty() {
             let name = self.constraint_name()?;
             let clause = if self.take("not null") {
-                SetNotNull(true)
+                SetNotNull(name)
             } else if self.take("null") {
-                SetNotNull(false)
+                DropNotNull
             } else if self.take("default") {
                 SetDefault(Some(self.expr_before_clauses()?))
             } else {
@@ -91,7 +93,7 @@ impl Reader<'_> {
                     (SetDefault(_), SetDefault(_)) => {
                         return syntax_error("multiple default expressions");
                     }
-                    (SetNotNull(one), SetNotNull(other)) if one != other => {
+                    (SetNotNull(_), DropNotNull) | (DropNotNull, SetNotNull(_)) => {
                         return syntax_error("conflicting NULL/NOT NULL constraints");
                     }
                     _ => {}
@@ -109,12 +111,15 @@ impl Reader<'_> {
         } else if self.take("drop default") {
             DomainAction::SetDefault(None)
         } else if self.take("drop not null") {
-            DomainAction::SetNotNull(false)
-        } else if self.take("set not null") || self.take("add not null") {
-            DomainAction::SetNotNull(true)
+            DomainAction::DropNotNull
+        } else if self.take("set not null") {
+            DomainAction::SetNotNull(None)
         } else if self.take("add") {
             let name = self.constraint_name()?;
-            refuse(&[(self.take("not null"), "adding a named NOT NULL constraint")])?;
+            if self.take("not null") {
+                self.refuse(&["not valid"])?;
+                return Ok(DomainAction::SetNotNull(name));
+            }
             DomainAction::AddCheck {
                 name,
                 condition: self.domain_check()?,

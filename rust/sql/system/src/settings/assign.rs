@@ -269,25 +269,36 @@ impl Settings {
             }
             "session_replication_role" => self.has_replica_role = value == "replica",
             "restrict_nonsystem_relation_kind" => {
-                self.restricts_views = includes_views(name, value)?
+                self.restricts_views = listed(name, value, ["view", "foreign-table"])?[0]
             }
+            SELF_GRANT => _ = listed(name, value, SELF_GRANT_OPTIONS)?,
             _ => {}
         }
         self.set_other(&name.to_ascii_lowercase(), value)
     }
+
+    /// Whether a role that is created is granted to its creator with INHERIT, and with SET.
+    pub fn self_grant(&self) -> Result<[bool; 2]> {
+        listed(
+            SELF_GRANT,
+            &self.show_latest(SELF_GRANT)?,
+            SELF_GRANT_OPTIONS,
+        )
+    }
 }
 
-/// Checks a setting's list of relation kinds, and returns whether it includes views.
-fn includes_views(name: &str, value: &str) -> Result<bool> {
+const SELF_GRANT: &str = "createrole_self_grant";
+const SELF_GRANT_OPTIONS: [&str; 2] = ["inherit", "set"];
+
+/// Checks a setting's list, which may have two words, and returns whether it has each.
+fn listed(name: &str, value: &str, words: [&str; 2]) -> Result<[bool; 2]> {
     let list = value.trim().to_ascii_lowercase();
-    let kinds: Vec<&str> = list.split(',').map(str::trim).collect();
-    let is_valid = list.is_empty()
-        || kinds
-            .iter()
-            .all(|kind| ["view", "foreign-table"].contains(kind));
-    match is_valid {
-        true => Ok(kinds.contains(&"view")),
-        false => Err(Definition::named(name)?.invalid(value, "view, foreign-table or both")),
+    let given: Vec<&str> = list.split(',').map(str::trim).collect();
+    match list.is_empty() || given.iter().all(|word| words.contains(word)) {
+        true => Ok(words.map(|word| given.contains(&word))),
+        false => {
+            Err(Definition::named(name)?.invalid(value, &format!("{} or both", words.join(", "))))
+        }
     }
 }
 

@@ -47,8 +47,12 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
     let checks = d
         .domain_checks()
         .map(|(_, of)| (of.oid, PG_CONSTRAINT, 0, &of.comment));
+    let not_nulls = (d.domain_not_nulls()).filter_map(|(of, oid, _)| {
+        Some((oid, PG_CONSTRAINT, 0, &of.as_domain()?.not_null_comment))
+    });
     let all = objects
         .chain(checks)
+        .chain(not_nulls)
         .chain(relations)
         .chain(columns)
         .chain(

@@ -272,6 +272,7 @@ pub fn constraint_definition(directory: &Directory, oid: u32, style: Style) -> O
     };
     let text = match &of.kind {
         ConstraintKind::PrimaryKey => format!("PRIMARY KEY ({columns}){included}"),
+        ConstraintKind::NotNull => format!("NOT NULL {columns}"),
         ConstraintKind::Trigger => "TRIGGER".to_owned(),
         ConstraintKind::Unique => format!("UNIQUE{nulls} ({columns}){included}"),
         ConstraintKind::Exclusion => {

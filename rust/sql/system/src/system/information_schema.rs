@@ -70,8 +70,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| constraints(d).filter(|(_, table, _)| Viewer::of(d).may_change(table)).map(|(name, table, of)| named(&name, named(&table.name, row![
             kind_words(&of.kind), yes(of.timing != Timing::Immediate), yes(of.timing == Timing::Deferred), yes(true),
             matches!(of.kind, ConstraintKind::Unique).then(|| yes(!has_equal_nulls(d, of))),
-        ]))).chain(not_nulls(d).filter(|(_, table, _)| Viewer::of(d).may_change(table))
-            .map(|(name, table, _)| named(&name, named(&table.name, row!["CHECK", "NO", "NO", "YES", ()])))).collect()),
+        ]))).collect()),
     relation(FIRST + 6, "key_column_usage",
         "constraint_catalog:name constraint_schema:name constraint_name:name table_catalog:name table_schema:name \
          table_name:name column_name:name ordinal_position:int4 position_in_unique_constraint:int4",
@@ -90,18 +89,27 @@ pub(super) const RELATIONS: &[Declaration] = &[
             ])))
         }).collect()),
     relation(FIRST + 9, "check_constraints", "constraint_catalog:name constraint_schema:name constraint_name:name check_clause:varchar",
-        |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
+        |d| constraints(d).filter_map(|(name, table, of)| match &of.kind {
+            ConstraintKind::NotNull if Viewer::of(d).owns(of.table) => {
+                Some(named(&name, row![format!("{} IS NOT NULL", table.attribute(*of.columns.first()?)?.name)]))
+            }
             ConstraintKind::Check(_) if Viewer::of(d).owns(of.table) => Some(named(&name, row![check_clause(d, of.oid)])),
             _ => None,
         }).chain(d.domain_checks().filter(|(of, _)| Viewer::of(d).owns(of.oid))
             .map(|(of, check)| named(&of.name.sibling(&check.name), row![check_clause(d, check.oid)])))
-            .chain(not_nulls(d).filter(|(_, table, _)| Viewer::of(d).owns(table.oid))
-                .map(|(name, _, column)| named(&name, row![format!("{} IS NOT NULL", column.name)]))).collect()),
+            .chain(d.domain_not_nulls().filter(|(of, ..)| Viewer::of(d).owns(of.oid))
+                .map(|(of, _, name)| named(&of.name.sibling(&name), row!["VALUE IS NOT NULL"]))).collect()),
 ];
 
 fn check_clause(d: &Directory, oid: u32) -> Option<String> {
     let definition = super::constraint_definition(d, oid, Style::Plain)?;
-    Some(definition.strip_prefix("CHECK ")?.to_owned())
+    Some(
+        definition
+            .strip_prefix("CHECK (")?
+            .rsplit_once(')')?
+            .0
+            .to_owned(),
+    )
 }
 
 type Row = Vec<aurora_datum::Datum>;
@@ -309,26 +317,6 @@ fn constraints(d: &Directory) -> impl Iterator<Item = (FullName, &Relation, &Con
         })
 }
 
-/// The standard counts NOT NULL as a check. Its name has the OIDs of the schema and the table, and the column's number.
-fn not_nulls(d: &Directory) -> impl Iterator<Item = (FullName, &Relation, &Attribute)> {
-    let columns = d
-        .all_attributes()
-        .filter(|(of, _, column)| is_stored(of) && column.not_null);
-    columns.map(|(of, number, column)| {
-        let name = format!("{}_{}_{number}_not_null", d.schema_oid(&of.name), of.oid);
-        (of.name.sibling(&name), of, column)
-    })
-}
-
-/// The OID of the table in such a name.
-pub(super) fn table_of_not_null(name: &str) -> Option<u32> {
-    name.strip_suffix("_not_null")?
-        .split('_')
-        .nth(1)?
-        .parse()
-        .ok()
-}
-
 fn has_equal_nulls(d: &Directory, of: &Constraint) -> bool {
     d.index(of.index).is_some_and(|index| index.nulls_equal)
 }
@@ -339,15 +327,15 @@ fn kind_words(kind: &ConstraintKind) -> &'static str {
         ConstraintKind::Unique => "UNIQUE",
         ConstraintKind::Exclusion => "EXCLUDE",
         ConstraintKind::Trigger => "TRIGGER",
-        ConstraintKind::Check(_) => "CHECK",
+        ConstraintKind::Check(_) | ConstraintKind::NotNull => "CHECK",
         ConstraintKind::ForeignKey(..) => "FOREIGN KEY",
     }
 }
 
 fn key_columns(d: &Directory) -> Rows {
     let (viewer, mut rows) = (Viewer::of(d), Rows::new());
-    for (name, table, of) in
-        constraints(d).filter(|(.., of)| !matches!(of.kind, ConstraintKind::Check(_)))
+    for (name, table, of) in constraints(d)
+        .filter(|(.., of)| !matches!(of.kind, ConstraintKind::Check(_) | ConstraintKind::NotNull))
     {
         // A foreign key has its columns in the order of the parent's key.
         let is_foreign = matches!(of.kind, ConstraintKind::ForeignKey(..));

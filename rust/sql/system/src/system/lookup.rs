@@ -241,11 +241,6 @@ impl Sought {
                         Datum::Int(oid) => Key::Oid(*oid as u32),
                         _ => return None,
                     }));
-                    if let Datum::Text(name) = value
-                        && let Some(table) = super::information_schema::table_of_not_null(name)
-                    {
-                        found.extend(inventory.find(Key::Oid(table)));
-                    }
                     // It may be the OID of a schema or a type.
                     if kind == KeyKind::Referred
                         && found.len() == before
@@ -256,10 +251,6 @@ impl Sought {
                 }
             }
             Sought::Start(..) if kind == KeyKind::Referred => return None,
-            // It may be the name of a NOT NULL, which no family lists.
-            Sought::Start(start, _) if start.iter().take(4).flatten().all(char::is_ascii_digit) => {
-                return None;
-            }
             Sought::Start(..) => {
                 let all = inventory.ordered().iter();
                 found.extend(all.filter(|of| of.names().any(|name| self.admits_name(name))));

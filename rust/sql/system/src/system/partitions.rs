@@ -7,11 +7,13 @@ use aurora_engine::{Subject, Table};
 use aurora_sql_catalog::partitions::{
     StoredBound, bound_of, counterpart, key_column, key_texts, parent_id, strategy_of,
 };
-use aurora_sql_catalog::{SqlColumn, constraint_member, declared_type, hashed_oid, note};
+use aurora_sql_catalog::{NotNull, SqlColumn, constraint_member, declared_type, hashed_oid, note};
 use aurora_sql_syntax::called_function;
 use aurora_sql_syntax::tables::{PartitionBound, RangeLimit};
 
-use super::directory::{Directory, Inventory, Key, Relation, named_text};
+use super::directory::{
+    Constraint, ConstraintKind, Directory, Inventory, Key, Relation, named_text,
+};
 use super::rows::{Declaration, relation, row};
 use super::shown::Style;
 use super::types::operator_class;
@@ -171,10 +173,15 @@ impl Directory {
             .collect()
     }
 
-    /// The OID of the constraint that a constraint of the table with this OID is inherited from.
-    pub(super) fn parent_constraint(&self, table: u32, name: &str) -> Option<u32> {
-        let table = self.relation(table)?.as_table()?;
+    /// The OID of the constraint that a constraint is inherited from.
+    pub(super) fn parent_constraint(&self, of: &Constraint) -> Option<u32> {
+        let (relation, name) = (self.relation(of.table)?, &of.name);
+        let table = relation.as_table()?;
         let parent = self.inventory.parent_table(table)?;
+        if matches!(of.kind, ConstraintKind::NotNull) {
+            let column = &relation.attribute(*of.columns.first()?)?.name;
+            return self.constraint_oid(parent, &NotNull::of_column(parent, column)?.name);
+        }
         self.constraint_oid(
             parent,
             &counterpart(table, &constraint_member(table, name), parent)?.name,

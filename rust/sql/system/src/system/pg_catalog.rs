@@ -60,7 +60,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
             of.oid, a.name, a.ty.oid(), d.statistics_target(of, number), a.ty.length(), number, i32::from(a.ty.element().is_some()), -1,
             a.modifier.code(), is_by_value(a.ty), alignment(a.ty), d.tuned_column(of, number, tuning::STORAGE).unwrap_or(storage(a.ty)),
             d.tuned_column(of, number, tuning::COMPRESSION).unwrap_or(""), a.not_null,
-            a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| "s"), false, !is_inherited(of), i32::from(is_inherited(of)), a.collation_oid(), d.column_rights(of, &a.name).and_then(|rights| d.acl_of(rights)), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
+            a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| if a.is_virtual { "v" } else { "s" }), false, !is_inherited(of), i32::from(is_inherited(of)), a.collation_oid(), d.column_rights(of, &a.name).and_then(|rights| d.acl_of(rights)), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
         ]).chain(super::system_columns::rows(d)).collect()),
     relation(PG_ATTRDEF, "pg_attrdef", "oid:oid adrelid:oid adnum:int2 adbin:text",
         |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.held_default(a)?])).collect()),
@@ -100,9 +100,9 @@ pub(super) const RELATIONS: &[Declaration] = &[
          indoption:int2vector indexprs:text indpred:text",
         indexes),
     relation(PG_CONSTRAINT, "pg_constraint",
-        "oid:oid conname:name connamespace:oid contype:\"char\" condeferrable:bool condeferred:bool convalidated:bool \
+        "oid:oid conname:name connamespace:oid contype:\"char\" condeferrable:bool condeferred:bool conenforced:bool convalidated:bool \
          conrelid:oid contypid:oid conindid:oid conparentid:oid confrelid:oid confupdtype:\"char\" confdeltype:\"char\" \
-         confmatchtype:\"char\" conislocal:bool coninhcount:int4 connoinherit:bool conkey:int2[] confkey:int2[] \
+         confmatchtype:\"char\" conislocal:bool coninhcount:int2 connoinherit:bool conperiod:bool conkey:int2[] confkey:int2[] \
          conpfeqop:oid[] conppeqop:oid[] conffeqop:oid[] confdelsetcols:int2[] conexclop:oid[] conbin:text",
         |d| constraints(d).into_iter().chain(super::user_types::domain_constraints(d)).collect()),
     relation(2224, "pg_sequence",
@@ -348,6 +348,7 @@ fn constraints(d: &Directory) -> Rows {
     let entries = d.constraints().map(|of| {
         let (letter, check) = match &of.kind {
             ConstraintKind::PrimaryKey => ("p", None),
+            ConstraintKind::NotNull => ("n", None),
             ConstraintKind::Trigger => ("t", None),
             ConstraintKind::Exclusion => ("x", None),
             ConstraintKind::Unique => ("u", None),
@@ -389,7 +390,7 @@ fn constraints(d: &Directory) -> Rows {
         let excluding = operators.zip(1..).filter_map(|(name, part)| {
             Some(super::operators::on_type(name, d.attribute(of.index, part)?.ty) as usize)
         });
-        let origin = d.parent_constraint(of.table, &of.name);
+        let (origin, is_on_row) = (d.parent_constraint(of), matches!(letter, "c" | "n"));
         row![
             of.oid,
             of.name,
@@ -397,18 +398,20 @@ fn constraints(d: &Directory) -> Rows {
             letter,
             of.timing != Timing::Immediate,
             of.timing == Timing::Deferred,
+            true,
             !of.state.is_not_valid,
             of.table,
             0,
             index,
-            origin.filter(|_| check.is_none()).unwrap_or(0),
+            origin.filter(|_| !is_on_row).unwrap_or(0),
             parent,
             on_update,
             on_delete,
             matching,
-            origin.is_none(),
+            origin.is_none() || of.state.is_local,
             i32::from(origin.is_some()),
-            check.is_none() && origin.is_none() || of.state.is_no_inherit,
+            !is_on_row && origin.is_none() || of.state.is_no_inherit,
+            false,
             list(&of.columns),
             list(&referred),
             equalities(|parent, child| (parent, child)),

@@ -4,6 +4,7 @@ use aurora_datum::{Array, Datum};
 use aurora_sql_catalog::predefined::READ_ALL_DATA;
 use aurora_sql_catalog::{
     ADMIN, EVERYONE, Grant, Guarded, Object, Objects, PG_CATALOG, PUBLIC, Rights, Role,
+    signature_oid,
 };
 use aurora_sql_syntax::{Privileges, Securable};
 
@@ -38,8 +39,11 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(3394, "pg_init_privs", "objoid:oid classoid:oid objsubid:int4 privtype:\"char\" initprivs:text[]",
         initial_privileges),
     relation(3592, "pg_shseclabel", "objoid:oid classoid:oid provider:text label:text", labels).live(),
-    relation(1261, "pg_auth_members", "roleid:oid member:oid grantor:oid admin_option:bool",
-        |d| d.objects.roles().flat_map(|(of, role)| role.member_of.iter().map(|m| row![m.role, of.oid, m.grantor, m.is_admin])).collect()),
+    relation(1261, "pg_auth_members", "oid:oid roleid:oid member:oid grantor:oid admin_option:bool inherit_option:bool set_option:bool",
+        |d| d.objects.role_grants(|_| true).flat_map(|grants| grants.0).filter_map(|(member, of)| Some(row![
+            signature_oid("membership", [of.role, member, of.grantor].into_iter()), of.role, member, of.grantor, of.is_admin,
+            of.is_inherited_by(d.objects.role(member)?), !of.forbids_set,
+        ])).collect()),
     relation(FIRST_VIEW, "pg_roles",
         "rolname:name rolsuper:bool rolinherit:bool rolcreaterole:bool rolcreatedb:bool rolcanlogin:bool rolreplication:bool \
          rolconnlimit:int4 rolpassword:text rolvaliduntil:timestamptz rolbypassrls:bool rolconfig:text[] oid:oid",

@@ -2,7 +2,7 @@
 
 use aurora_datum::custom::RANGES;
 use aurora_datum::{Datum, Domain, DomainCheck, DomainExpr, Modifier, Type};
-use aurora_sql_catalog::Object;
+use aurora_sql_catalog::{Object, domain_not_null, signature_oid};
 
 use super::directory::{Directory, FIRST_VIEW, RelationKind};
 use super::handlers::handler;
@@ -46,7 +46,8 @@ pub(super) const VIEWS: &[Declaration] = &[
     relation(FIRST + 1, "domain_constraints",
         "constraint_catalog:name constraint_schema:name constraint_name:name domain_catalog:name domain_schema:name \
          domain_name:name is_deferrable:varchar initially_deferred:varchar",
-        |d| d.domain_checks().map(|(of, check)| [parts(&of.name.sibling(&check.name)), parts(&of.name), row!["NO", "NO"]].concat()).collect()),
+        |d| d.domain_checks().map(|(of, check)| (of, check.name.clone())).chain(d.domain_not_nulls().map(|(of, _, name)| (of, name)))
+            .map(|(of, name)| [parts(&of.name.sibling(&name)), parts(&of.name), row!["NO", "NO"]].concat()).collect()),
     relation(FIRST + 2, "domain_udt_usage",
         "udt_catalog:name udt_schema:name udt_name:name domain_catalog:name domain_schema:name domain_name:name",
         |d| d.domains().map(|(of, domain)| [type_parts(d, domain.base), parts(&of.name)].concat()).collect()),
@@ -106,13 +107,16 @@ fn described(d: &Directory, ty: Type, modifier: Modifier, name: String) -> Vec<D
     .concat()
 }
 
-/// The rows in `pg_constraint` of the checks of domains.
+/// The rows in `pg_constraint` of the constraints of domains.
 #[rustfmt::skip]
 pub(super) fn domain_constraints(d: &Directory) -> Rows {
-    d.domain_checks().map(|(of, check)| row![
-        check.oid, check.name, d.schema_oid(&of.name), "c", false, false, check.is_valid, 0, of.oid, 0, 0, 0, " ", " ", " ", true, 0,
-        false, (), (), (), (), (), (), (), d.domain_condition(of, check, Style::Plain),
-    ]).collect()
+    let entry = |of: &Object, (oid, name, letter): (u32, &str, &str), is_valid: bool, condition: Option<String>| row![
+        oid, name, d.schema_oid(&of.name), letter, false, false, true, is_valid, 0, of.oid, 0, 0, 0, " ", " ", " ", true, 0,
+        false, false, (), (), (), (), (), (), (), condition,
+    ];
+    let checks = d.domain_checks()
+        .map(|(of, check)| entry(of, (check.oid, &check.name, "c"), check.is_valid, Some(d.domain_condition(of, check, Style::Plain))));
+    checks.chain(d.domain_not_nulls().map(|(of, oid, name)| entry(of, (oid, &name, "n"), true, None))).collect()
 }
 
 impl Directory {
@@ -125,6 +129,14 @@ impl Directory {
     pub(super) fn domain_checks(&self) -> impl Iterator<Item = (&Object, &DomainCheck)> {
         self.domains()
             .flat_map(|(of, domain)| domain.checks.iter().map(move |check| (of, check)))
+    }
+
+    /// The domains that refuse null, each with the OID and the name of that constraint.
+    pub(super) fn domain_not_nulls(&self) -> impl Iterator<Item = (&Object, u32, String)> {
+        self.domains().filter_map(|(of, domain)| {
+            let name = domain_not_null(&of.name.name, domain)?;
+            Some((of, signature_oid("not null", [of.oid].into_iter()), name))
+        })
     }
 
     /// A check or a default with the present names of its types and sequences.
@@ -147,8 +159,11 @@ impl Directory {
         self.shown_condition(&text, Definition::DomainCheck(base), style)
     }
 
-    /// What follows the name of a domain's check in its declaration.
+    /// What follows the name of a domain's constraint in its declaration.
     pub(super) fn domain_check_definition(&self, oid: u32, style: Style) -> Option<String> {
+        if self.domain_not_nulls().any(|(_, own, _)| own == oid) {
+            return Some("NOT NULL".to_owned());
+        }
         let (of, check) = self.domain_checks().find(|(_, check)| check.oid == oid)?;
         let text = self.domain_condition(of, check, style);
         let state = if check.is_valid { "" } else { " NOT VALID" };

@@ -203,7 +203,12 @@ impl Objects {
         (name, role): (&str, &Role),
         choice: &RoleChoice,
     ) -> Result<Vec<u32>> {
-        let granted = || role.member_of.iter().map(|of| of.role);
+        let granted = || {
+            role.member_of
+                .iter()
+                .filter(|of| of.is_usable_by(role))
+                .map(|of| of.role)
+        };
         let find = |account: &Account| {
             let found = self.named_role(account.as_deref().unwrap_or(name)).ok();
             found.map(|(object, _)| object.oid)

@@ -2,6 +2,7 @@
 
 mod columns;
 pub mod policies;
+mod stored;
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Subject, Table};
@@ -12,24 +13,23 @@ use serde::{Deserialize, Serialize};
 use super::members::{Serial, column_subject, column_with_id, note};
 use super::names::{ADMIN, USER};
 use super::predefined;
+use stored::StoredRights;
 
 /// The grantee that stands for every role.
 pub const EVERYONE: u32 = 0;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(from = "StoredRights", into = "StoredRights")]
 pub struct Rights {
     pub owner: u32,
     /// `None` stands for the defaults of its kind.
     pub grants: Option<Vec<Grant>>,
     /// The grants on single columns, by the id of a table's column or the position of a view's.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub columns: Vec<(u16, Vec<Grant>)>,
     /// The name of the role that a view or a routine runs as, in place of its owner. That role need not exist, and has no
     /// rights on the object for being its definer.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub definer: Option<String>,
     /// Unset by the releases in which MySQL's statements made owners, and granted to the object instead of its name.
-    #[serde(default)]
     pub is_exact: bool,
 }
 
@@ -87,7 +87,8 @@ impl Rights {
     /// A table that has no readable note belongs to the built-in superuser alone.
     fn noted(table: &Table, subject: Subject, label: &str) -> Rights {
         let text = table.definition.annotation(subject, label);
-        text.and_then(|text| serde_json::from_str(text).ok())
+        text.and_then(|text| serde_json::from_str::<StoredRights>(text).ok())
+            .map(|stored| stored.read(label == note::RIGHTS))
             .unwrap_or_default()
     }
 
@@ -116,8 +117,13 @@ impl Rights {
 
     /// The text of the note in a table's definition.
     pub fn note(&self) -> Option<String> {
-        let json =
-            || serde_json::to_string(self).expect("rights have no maps, so they are always JSON");
+        let json = || {
+            let is_sequence = self
+                .listed()
+                .any(|of| of.privileges.intersects(Privileges::USAGE));
+            serde_json::to_string(&StoredRights::of(self.clone(), !is_sequence))
+                .expect("rights have no maps, so they are always JSON")
+        };
         (!self.is_default()).then(json)
     }
 

@@ -9,8 +9,9 @@ use super::{Changer, end_statement};
 use crate::execute::env::{Run, internal};
 use crate::execute::{Inputs, RowsWritten, State};
 
-/// Inserts a row that has a stored value for each column. A null in the auto-increment column asks for the next number.
-pub type InsertRow<'a> = dyn FnMut(Vec<Value>) -> Result<()> + 'a;
+/// Inserts a row that has a stored value for each column. The flag says whether a null in the auto-increment column asks
+/// for the next number.
+pub type InsertRow<'a> = dyn FnMut(Vec<Value>, bool) -> Result<()> + 'a;
 
 /// Runs an INSERT with the rows that `supply` passes in place of its own. The caller
 /// has checked the privileges.
@@ -34,7 +35,7 @@ pub fn insert_rows(
         // The rows cannot come again for a new plan, so a partition that was attached just now does not count.
         env.step(|engine, txn| engine.begin_writing(txn, table.table()))?;
         changer.before_statement(env, &change.kind)?;
-        supply(&mut |row| {
+        supply(&mut |row, takes_number| {
             env.tick()?;
             for ((column, slot), value) in table.columns.iter().zip(slots).zip(&row) {
                 env.slots[*slot] = column.to_datum(value.as_ref())?;
@@ -43,7 +44,7 @@ pub fn insert_rows(
                 .table()
                 .auto
                 .map(usize::from)
-                .filter(|auto| row[*auto].is_null());
+                .filter(|auto| takes_number && row[*auto].is_null());
             changer.insert_from_slots(env, numbered, on_conflict.as_ref())
         })?;
         end_statement(env, std::slice::from_mut(&mut changer))?;

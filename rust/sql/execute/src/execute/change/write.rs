@@ -71,9 +71,12 @@ pub fn with_row_if_readable(
         .iter()
         .zip(generated.as_deref().unwrap_or(row))
         .filter(|(column, _)| !column.hidden);
-    error.with_detail(failing_row(
-        visible.map(|(_, value)| value.to_text(context)),
-    ))
+    error.with_detail(failing_row(visible.map(
+        |(column, value)| match column.is_virtual {
+            true => Some("virtual".into()),
+            false => value.to_text(context),
+        },
+    )))
 }
 
 /// A row with the values of its generated columns, unless one of them fails.

@@ -227,7 +227,7 @@ fn size_in_bytes(written: &str) -> Result<Datum> {
 fn default_privileges(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let (public, own) = match text(&a[0]) {
         "c" => ("", ""),
-        "r" => ("", "arwdDxt"),
+        "r" => ("", "arwdDxtm"),
         "s" => ("", "rwU"),
         "d" => ("Tc", "CTc"),
         "f" => ("X", "X"),

@@ -306,8 +306,9 @@ fn has_role(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let (role, mut holds) = (role_oid(&objects, &a[0])?, false);
     for (name, is_option) in asked(&a[1]) {
         holds |= match (name.as_str(), is_option) {
-            ("member" | "usage", true) => objects.has_admin_option(member, role),
-            ("member", false) => objects.can_become(member, role, database),
+            ("member" | "usage" | "set", true) => objects.has_admin_option(member, role),
+            ("member", false) => objects.is_member(member, role, database),
+            ("set", false) => objects.can_become(member, role, database),
             ("usage", false) => objects.has_privileges_in(member, role, database),
             _ => return Err(unrecognized(&name)),
         };

@@ -293,6 +293,7 @@ fn result_column(scan: &Scan, source: Option<&Expr>, stored: DataType) -> SqlCol
         hidden: false,
         generated: None,
         generation: None,
+        is_virtual: false,
         collation: None,
         domain: None,
         mysql: None,

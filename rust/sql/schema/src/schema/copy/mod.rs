@@ -325,7 +325,7 @@ impl Ddl<'_> {
                         }?;
                         lines.add_row(records.line());
                         task.count_row();
-                        insert(row)?;
+                        insert(row, maker.takes_number(&record))?;
                     } else if maker.spend_defaults(evaluate)? {
                         rows.borrow_mut().skip_number().or_sql()?;
                     }
@@ -334,7 +334,7 @@ impl Ddl<'_> {
             })
         };
         let read = match is_direct {
-            true => read(&mut |row| rows.borrow_mut().push(row).or_sql()).map(|()| None),
+            true => read(&mut |row, _| rows.borrow_mut().push(row).or_sql()).map(|()| None),
             false => self
                 .insert_through_executor(table, "", &mut |insert| {
                     read(insert).inspect(|()| has_ended = true)

@@ -175,6 +175,13 @@ impl RowMaker<'_> {
         }
     }
 
+    /// Whether a record leaves the auto-increment column to the counter. A null in its field does not.
+    #[inline]
+    pub fn takes_number(&self, record: &Record) -> bool {
+        let auto = self.table.table().auto;
+        auto.is_some_and(|at| matches!(self.source(record, at.into()), Ok(Source::Number)))
+    }
+
     fn fallback(&self, field: usize) -> Result<&Source> {
         match &self.fallbacks[field] {
             Fallback::Source(source) => Ok(source),

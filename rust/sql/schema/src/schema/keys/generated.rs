@@ -6,11 +6,14 @@ use aurora_datum::{Error, Result, SqlState, quoted};
 use aurora_engine::{Alter, Generation};
 use aurora_sql_binder::bind_assigned;
 use aurora_sql_catalog::SqlColumn;
+use aurora_sql_catalog::partitions::is_hidden_check;
+use aurora_sql_plan::Expr;
 use aurora_sql_syntax::error::fail;
-use aurora_sql_syntax::{parse_expr, with_column_names};
+use aurora_sql_syntax::{parse_expr, refuse, with_column_names};
 use sqlparser::ast::{self, ColumnOption};
 
 use super::expressions::check_immutable;
+use super::virtual_columns::{check_built_in, check_not_virtual};
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::constraints::Target;
@@ -75,6 +78,10 @@ impl Ddl<'_> {
             );
         }
         check_immutable(&value.0, "generation expression is not immutable")?;
+        let text = self.stored_text(table, tree)?;
+        if column.is_virtual {
+            check_built_in(table.columns, position, &value.0, &text)?;
+        }
         let (value, slots) = bind_assigned(value, column)?;
         let is_storable = self.stored_expr(table.columns, &value, slots).is_some();
         let stored = self.stored_on(table, slots, |to| {
@@ -82,7 +89,7 @@ impl Ddl<'_> {
         })?;
         Ok(Arc::new(Generation {
             expr: stored.encode(),
-            text: self.stored_text(table, tree)?,
+            text,
         }))
     }
 }
@@ -191,19 +198,52 @@ impl Alteration<'_> {
         }
     }
 
+    /// Gives a generated column another expression, and computes its values again.
+    pub fn set_expression(&mut self, name: &str, tree: &ast::Expr) -> Result<()> {
+        let position = self.position_of(&ast::Ident::with_quote('"', name))?;
+        let mut column = self.table.columns[position].clone();
+        if column.generation.is_none() {
+            return fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                self.not_generated(name),
+            );
+        }
+        let has_checks = (self.table.table().checks.iter())
+            .any(|of| !of.is_implied && !is_hidden_check(&of.name));
+        refuse(&[
+            (
+                column.is_virtual && has_checks,
+                "SET EXPRESSION for a virtual generated column of a table with check constraints",
+            ),
+            (
+                column.mysql_generated().is_some(),
+                "SET EXPRESSION for a column that MySQL's dialect has declared",
+            ),
+        ])?;
+        column.generation = Some(self.generation_for(position, &column, tree)?);
+        // The engine replaces these values. As computed ones, they make it test the column's constraints again.
+        let values = (Expr::slot(position, column.ty), self.table.columns.len());
+        self.rewrite_column(position, column, Some(values))
+    }
+
+    fn not_generated(&self, column: &str) -> String {
+        format!(
+            "column \"{column}\" of relation \"{}\" is not a generated column",
+            self.table.short_name()
+        )
+    }
+
     pub fn drop_expression(&mut self, name: &str, if_exists: bool) -> Result<()> {
         let position = self
             .ddl
             .position(&self.table.columns, &ast::Ident::with_quote('"', name))?;
+        check_not_virtual(&self.table.columns, [position], "DROP EXPRESSION")?;
         if self.table.columns[position].generation.is_some() {
             return self.alter(Alter::DropGeneration {
                 name: name.to_owned(),
             });
         }
-        let message = format!(
-            "column \"{name}\" of relation \"{}\" is not a stored generated column",
-            self.table.short_name()
-        );
+        let message = self.not_generated(name);
         if !if_exists {
             return fail(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
         }

@@ -8,7 +8,7 @@ use aurora_sql_catalog::mysql::Scope;
 use aurora_sql_catalog::{ADMIN, Guarded, Membership, Rights};
 use aurora_sql_syntax::mysql::AccountName;
 use aurora_sql_syntax::mysql::ddl::{Account, AccountStatement, RoleChoice};
-use aurora_sql_syntax::{Granting, RoleName, RoleStatement};
+use aurora_sql_syntax::{Granting, MemberOptions, RoleName, RoleStatement};
 
 use super::{error, fault};
 use crate::schema::Ddl;
@@ -108,14 +108,19 @@ impl Ddl<'_> {
                     grantor: None,
                     is_revoke: to.is_revoke,
                     grantees: named(&to.accounts)?,
-                    is_option: to.with_option,
+                    is_option: false,
                     cascade: false,
+                };
+                let options = MemberOptions {
+                    is_admin: to.with_option.then_some(!to.is_revoke),
+                    can_set: (!to.is_revoke).then_some(true),
+                    inherits: None,
                 };
                 let (before, roles) = (self.newest_objects()?, named(roles)?);
                 roles
                     .iter()
                     .try_for_each(|role| self.require_role_admin(role))?;
-                self.run_on_roles(&RoleStatement::Membership(roles, how))?;
+                self.run_on_roles(&RoleStatement::Membership(roles, options, how))?;
                 to.accounts
                     .iter()
                     .filter(|_| !to.is_revoke)
@@ -151,7 +156,7 @@ impl Ddl<'_> {
         })
     }
 
-    /// CREATE USER does not allow granting a role, as PostgreSQL's CREATEROLE does.
+    /// CREATE USER does not allow granting a role, whoever has created it.
     fn require_role_admin(&self, role: &RoleName) -> Result<()> {
         let authority = self.authority()?;
         match authority.has_admin_option(self.user(role)?.oid)

@@ -287,12 +287,11 @@ impl Ddl<'_> {
                 format!("user '{USER}' is built in, and cannot be demoted"),
             );
         }
-        // An earlier release would take these for a grant on the whole database, for a name, and for an active role.
+        // An earlier release would take these for a grant on the whole database, and for a name.
         if role
             .mysql_grants
             .iter()
             .any(|of| of.scope.object.is_some() || of.scope.is_pattern)
-            || role.member_of.iter().any(|of| of.is_dormant)
         {
             self.allow_format_17()?;
         }

@@ -3,8 +3,8 @@
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Subject, Table};
 use aurora_sql_catalog::{
-    Object, ObjectBody, Serial, column_subject, constraint_member, has_key, is_unique_constraint,
-    key_name, note, visible_column,
+    NotNull, Object, ObjectBody, Serial, column_subject, constraint_member, has_key,
+    is_unique_constraint, key_name, note, visible_column,
 };
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::{ObjectKind, Part};
@@ -50,11 +50,18 @@ impl Ddl<'_> {
                 (table, Subject::Table, note::KEY_COMMENT)
             }
             (Some(Found::Table(table)), Some(Part::Constraint(name))) => {
-                let name = &constraint_member(table, name);
-                if !is_unique_constraint(table, name) && !has_rule(table, name) {
+                let member = constraint_member(table, name);
+                if is_unique_constraint(table, &member) || has_rule(table, &member) {
+                    (table, Subject::Member(member), note::COMMENT)
+                } else if let Some(found) = NotNull::named(table, name) {
+                    (
+                        table,
+                        column_subject(table, found.position),
+                        note::NOT_NULL_COMMENT,
+                    )
+                } else {
                     return Err(no_constraint(&*self.table(&table.name)?, name));
                 }
-                (table, Subject::Member(name.clone()), note::COMMENT)
             }
             (Some(Found::Index(table, name)), None) if is_key(table, name) => {
                 (table, Subject::Table, note::INDEX_COMMENT)

@@ -199,8 +199,19 @@ impl Ddl<'_> {
                 "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS",
             );
         }
-        self.authority()?
-            .require_member(&creator, &self.path().database)?;
+        let (user, database) = (self.authority()?.user(), &self.path().database);
+        if !self
+            .objects()?
+            .has_privileges_in(user, creator.oid, database)
+        {
+            return fail(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!(
+                    "permission denied to change default privileges; it needs the privileges of role \"{}\"",
+                    creator.name
+                ),
+            );
+        }
 
         let (owner, grantees) = (self.hold_role(&creator)?, self.grantees(how)?);
         let schemas = target.names.iter().flatten().map(String::as_str);

@@ -12,6 +12,7 @@ use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::materialized::{QUERY, UNPOPULATED, is_populated, note_of, query_of};
 use aurora_sql_catalog::{FullName, Rights, SqlTable, Used, View, internal_name, no_relation};
 use aurora_sql_execute::{DeferredTriggers, Execution, check_not_in_use};
+use aurora_sql_syntax::Privileges;
 use aurora_sql_syntax::error::{fail, syntax_error};
 use aurora_sql_syntax::tables::{Refresh, TableSource};
 use aurora_sql_syntax::{ObjectKind, refuse};
@@ -19,7 +20,7 @@ use aurora_sql_system::client::Event;
 use aurora_sql_system::settings::Settings;
 use sqlparser::ast;
 
-use super::find::Found;
+use super::find::{Found, Wanted};
 use crate::schema::Ddl;
 use crate::schema::create_as::stored_row;
 use crate::schema::names::Names;
@@ -78,7 +79,16 @@ impl Ddl<'_> {
 
     pub(in crate::schema) fn refresh(&self, refresh: &Refresh) -> Result<()> {
         let shown = refresh.name.join(".");
-        let found = self.find_locked((ObjectKind::MaterializedView, true), &refresh.name, false);
+        let wanted = Wanted {
+            kind: ObjectKind::MaterializedView,
+            is_any: true,
+            is_optional: false,
+            is_dropped: false,
+        };
+        let found = self.find_checked(wanted, &refresh.name, |found| {
+            self.authority()?
+                .require(found.guarded(), Privileges::MAINTAIN)
+        });
         let stored = match found {
             Ok(Some(Found::Table(table))) => table,
             Err(error) if error.state() == SqlState::UNDEFINED_TABLE => {

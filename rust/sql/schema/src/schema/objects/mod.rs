@@ -19,6 +19,7 @@ mod item;
 mod kept_roles;
 mod labels;
 mod materialized;
+mod memberships;
 mod owned;
 mod policies;
 mod rename;

@@ -111,6 +111,7 @@ impl Ddl<'_> {
         for role in &roles {
             self.revoke_in_database(*role)?;
             self.revoke_on_extensions(*role)?;
+            self.revoke_granted_by(*role)?;
         }
         for on in self.lock_with_rights(&roles, |rights| {
             roles.iter().any(|role| rights.mentions(*role))

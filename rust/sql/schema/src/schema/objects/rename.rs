@@ -1,10 +1,11 @@
 //! RENAME TO and SET SCHEMA.
 
-use aurora_datum::{Result, SqlState, Type};
+use aurora_datum::{Definition, Result, SqlState, Type};
 use aurora_engine::{Alter, Table};
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::{
-    FullName, Object, ObjectBody, Serial, has_key, key_name, member_relations, note,
+    FullName, Object, ObjectBody, Serial, domain_not_null, has_key, key_name, member_relations,
+    note,
 };
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::refuse;
@@ -73,7 +74,10 @@ impl Ddl<'_> {
     }
 
     pub(super) fn move_object(&self, object: &Object, name: FullName) -> Result<()> {
-        let moved = object.with_name(name);
+        let mut moved = object.with_name(name);
+        if let ObjectBody::Type(Definition::Domain(domain)) = &mut moved.body {
+            domain.not_null_name = domain_not_null(&object.name.name, domain);
+        }
         if let ObjectBody::Enum(_) | ObjectBody::Type(_) = object.body {
             refuse(&[(
                 object.as_type().is_some_and(Type::is_multirange)
@@ -120,6 +124,9 @@ impl Ddl<'_> {
                     to: key_name(table),
                 },
             )?;
+        }
+        if FullName::of_stored(&table.name).name != to.name {
+            self.keep_not_null_names(table, None)?;
         }
         let before = self.table(&table.name)?;
         self.name_serial(table, None)?;

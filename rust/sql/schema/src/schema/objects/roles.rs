@@ -1,10 +1,10 @@
-//! CREATE, ALTER and DROP ROLE, and the memberships of roles.
+//! CREATE, ALTER and DROP ROLE.
 
 use std::sync::Arc;
 
 use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_sql_catalog::error::{OrSql, already_exists};
-use aurora_sql_catalog::predefined::{DATABASE_OWNER, is_predefined};
+use aurora_sql_catalog::predefined::is_predefined;
 use aurora_sql_catalog::{
     ADMIN, FullName, Guarded, Membership, Object, ObjectBody, Objects, Rights, Role, USER, User,
     internal_name, missing,
@@ -26,9 +26,9 @@ impl Ddl<'_> {
             RoleStatement::Drop { names, is_optional } => names
                 .iter()
                 .try_for_each(|name| self.drop_role(name, *is_optional)),
-            RoleStatement::Membership(roles, how) => roles
+            RoleStatement::Membership(roles, options, how) => roles
                 .iter()
-                .try_for_each(|role| self.change_members(role, how)),
+                .try_for_each(|role| self.change_members(role, *options, how)),
             RoleStatement::ColumnPrivileges(.., how)
             | RoleStatement::Privileges(.., how)
             | RoleStatement::DefaultPrivileges(.., how)
@@ -82,7 +82,7 @@ impl Ddl<'_> {
     }
 
     /// Refuses anyone but a superuser if the role is one, or can become one. Controlling it would be a way up.
-    fn guard_superuser(&self, objects: &Objects, role: &Object) -> Result<()> {
+    pub(super) fn guard_superuser(&self, objects: &Objects, role: &Object) -> Result<()> {
         match objects
             .memberships(role.oid)
             .iter()
@@ -97,11 +97,35 @@ impl Ddl<'_> {
     pub(in crate::schema) fn require_manager(&self, role: &Object) -> Result<()> {
         check_not_predefined(role)?;
         self.require_createrole()?;
-        self.guard_superuser(&*self.objects()?, role)
+        self.guard_superuser(&*self.objects()?, role)?;
+        // MySQL's CREATE USER covers all accounts.
+        match self.settings.is_mysql() || self.authority()?.has_admin_option(role.oid) {
+            true => Ok(()),
+            false => needs_admin_option(role),
+        }
+    }
+
+    /// Refuses a session that lacks an attribute which it sets for another role. `counts` selects the values that need it.
+    fn require_own_attributes(
+        &self,
+        options: &RoleOptions,
+        counts: fn(bool) -> bool,
+    ) -> Result<()> {
+        if options.creates_databases.is_some_and(counts) {
+            self.require_createdb()?;
+        }
+        if options.bypasses_policies.is_some_and(counts) {
+            self.authority()?
+                .require_attribute("BYPASSRLS", |role| role.bypasses_policies)?;
+        }
+        match options.bypasses_policies {
+            Some(true) => self.allow_format_13(),
+            _ => Ok(()),
+        }
     }
 
     /// Returns the newest state of a role that must pass a check.
-    fn newest_role(
+    pub(super) fn newest_role(
         &self,
         name: &str,
         check: impl Fn(&Object) -> Result<()>,
@@ -112,6 +136,9 @@ impl Ddl<'_> {
     }
 
     pub(in crate::schema) fn store_role(&self, object: &Object, role: Role) -> Result<()> {
+        if role.member_of.iter().any(Membership::needs_level_17) {
+            self.allow_format_17()?;
+        }
         self.store(&object.with_body(ObjectBody::Role(role)))
     }
 
@@ -134,33 +161,13 @@ impl Ddl<'_> {
         if options.is_superuser == Some(true) {
             self.require_superuser("SUPERUSER")?;
         }
-        if options.bypasses_policies == Some(true) {
-            self.require_superuser("BYPASSRLS")?;
-            self.allow_format_13()?;
-        }
+        self.require_own_attributes(options, |is_on| is_on)?;
         let role = Role::with(None, options);
         self.create_owned(self.claim_role(name)?, Rights::default(), |_| {
             Ok(ObjectBody::Role(role))
         })?;
         self.limit_logins(name, options)?;
-        let own = RoleName::Named(name.to_owned());
-        let grant = |role: &RoleName, grantees: Vec<RoleName>, is_option| {
-            self.change_members(
-                role,
-                &Granting {
-                    grantor: None,
-                    is_revoke: false,
-                    grantees,
-                    is_option,
-                    cascade: false,
-                },
-            )
-        };
-        for parent in options.member_of.iter().flatten() {
-            grant(parent, vec![own.clone()], false)?;
-        }
-        grant(&own, options.members.clone().unwrap_or_default(), false)?;
-        grant(&own, options.admins.clone().unwrap_or_default(), true)
+        self.grant_new_role(name, options)
     }
 
     pub(in crate::schema) fn alter_role(&self, name: &str, options: &RoleOptions) -> Result<()> {
@@ -179,13 +186,9 @@ impl Ddl<'_> {
             creates_roles,
             inherits,
             can_log_in,
+            &options.bypasses_policies,
         ];
-        if options.bypasses_policies.is_some() {
-            self.require_superuser("BYPASSRLS and NOBYPASSRLS")?;
-        }
-        if options.bypasses_policies == Some(true) {
-            self.allow_format_13()?;
-        }
+        self.require_own_attributes(options, |_| true)?;
         let is_only_password = password.is_some()
             && options.connection_limit.is_none()
             && options.valid_until.is_none()
@@ -272,6 +275,7 @@ impl Ddl<'_> {
                     .with_detail(message),
             );
         }
+        self.check_no_grants_by(&object)?;
         let mentions = |of: &Membership| of.role == object.oid || of.grantor == object.oid;
         for (member, role) in objects
             .referring(object.oid)
@@ -311,62 +315,16 @@ impl Ddl<'_> {
             .map(|user| user.oid)
             .filter(|oid| *oid != self.settings.identity.current().oid))
     }
+}
 
-    fn change_members(&self, role: &RoleName, how: &Granting) -> Result<()> {
-        let grantor = self.other_grantor(how)?;
-        if grantor.is_some() && !how.is_revoke {
-            self.require_superuser("GRANTED BY another role")?;
-        }
-        let (parent, _) = self.newest_role(&self.user(role)?.name, |object| {
-            self.guard_superuser(&*self.objects()?, object)?;
-            match self.authority()?.has_admin_option(object.oid) {
-                true => Ok(()),
-                // CREATEROLE cannot grant a predefined role. It can still join any ordinary role that is a member of one.
-                false if is_predefined(object.oid) => {
-                    self.require_superuser(&format!("role \"{}\"", object.name.name))
-                }
-                false => self.require_createrole(),
-            }
-        })?;
-        for grantee in &how.grantees {
-            let objects = self.objects()?;
-            let (member, role) = objects.named_role(&self.user(grantee)?.name)?;
-            let mut role = role.clone();
-            match (
-                role.member_of.iter().position(|of| of.role == parent.oid),
-                how.is_revoke,
-            ) {
-                (None, true) => continue,
-                (Some(at), true) if how.is_option => role.member_of[at].is_admin = false,
-                (Some(_), true) => role.member_of.retain(|of| of.role != parent.oid),
-                (Some(at), false) => {
-                    role.member_of[at].is_admin |= how.is_option;
-                    // A dump repeats a membership with its grantor, after the label that has made it dormant.
-                    role.member_of[at].is_dormant &=
-                        self.settings.is_mysql() || how.grantor.is_some();
-                }
-                (None, false) if [parent.oid, member.oid].contains(&DATABASE_OWNER) => {
-                    let message = "role \"pg_database_owner\" cannot have or be an explicit member; use ALTER DATABASE ... OWNER TO";
-                    return fail(INVALID_GRANT, message);
-                }
-                (None, false) if objects.memberships(parent.oid).contains(&member.oid) => {
-                    let (parent, member) = (&parent.name.name, &member.name.name);
-                    let message = format!(
-                        "role \"{parent}\" is a member of role \"{member}\", and memberships cannot form a loop"
-                    );
-                    return fail(INVALID_GRANT, message);
-                }
-                (None, false) => role.member_of.push(Membership {
-                    role: parent.oid,
-                    grantor: grantor.unwrap_or(self.settings.identity.current().oid),
-                    is_admin: how.is_option,
-                    is_dormant: false,
-                }),
-            }
-            self.store_role(member, role)?;
-        }
-        Ok(())
-    }
+pub(super) fn needs_admin_option<T>(role: &Object) -> Result<T> {
+    fail(
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        format!(
+            "permission denied for role \"{}\"; it needs the ADMIN option on that role",
+            role.name.name
+        ),
+    )
 }
 
 fn check_not_predefined(role: &Object) -> Result<()> {

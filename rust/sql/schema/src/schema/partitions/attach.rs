@@ -20,6 +20,7 @@ use sqlparser::ast::{self, ColumnOption};
 
 use crate::schema::Ddl;
 use crate::schema::objects::{Found, no_column};
+use crate::schema::tables::declares_not_null;
 
 fn check_partitioned(table: &SqlTable) -> Result<()> {
     match table.table().is_partitioned {
@@ -95,6 +96,15 @@ impl Ddl<'_> {
             },
             _ => None,
         };
+        // The partition's own NOT NULL replaces the parent's, and so its name.
+        for element in &mut elements {
+            if let Element::Column(def, _) = element
+                && declares_not_null(added, &name_of(&def.name))
+            {
+                def.options
+                    .retain(|of| !matches!(of.option, ColumnOption::NotNull));
+            }
+        }
         let mut named = Vec::new();
         for element in added {
             let Element::Column(own, _) = element else {
@@ -156,6 +166,7 @@ impl Ddl<'_> {
         check_columns(parent, &table)?;
         check_checks(parent.table(), table.table())?;
         self.allow_format_13()?;
+        self.mark_local_not_nulls(table.table(), |_| true, false)?;
         self.annotate(name, Subject::Table, BOUND, Some(bound_note(&bound?)))?;
         self.annotate(
             name,
@@ -349,6 +360,11 @@ fn check_columns(parent: &SqlTable, table: &SqlTable) -> Result<()> {
         if own.generation.is_some() != column.generation.is_some() {
             return mismatch(format!(
                 "column \"{name}\" must be a generated column in both tables, or in neither"
+            ));
+        }
+        if own.is_virtual != column.is_virtual {
+            return mismatch(format!(
+                "column \"{name}\" must be STORED in both tables, or VIRTUAL in both"
             ));
         }
     }

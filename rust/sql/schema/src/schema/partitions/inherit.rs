@@ -2,9 +2,11 @@
 
 use aurora_datum::{Error, Result, SqlState, quoted};
 use aurora_engine::Table;
+use aurora_page::Column;
 use aurora_sql_catalog::partitions::{Member, MemberKind, counterpart, parent_id};
 use aurora_sql_catalog::{
-    FullName, SqlTable, constraint_name, primary_key, short_name, visible_column,
+    FullName, NotNull, SqlTable, column_with_id, constraint_name, primary_key, short_name,
+    visible_column,
 };
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::tables::{Clauses, Element};
@@ -180,6 +182,9 @@ impl Alteration<'_> {
         clauses: &Clauses,
         is_only: bool,
     ) -> Result<()> {
+        if self.act_on_not_null(action, is_only)? {
+            return Ok(());
+        }
         let before = self.table.table().clone();
         if let Some(parent) = self.ddl.parent_table(&before)? {
             self.check_not_inherited(action, &*self.ddl.table(&parent.name)?)?;
@@ -213,6 +218,14 @@ impl Alteration<'_> {
             ddl.check_outside_partition_key(&before, &name_of(column_name), "alter")?;
         }
         self.act(action, clauses)?;
+        if let Action::AddConstraint { .. }
+        | Action::AlterColumn {
+            op: Op::SetNotNull | Op::DropNotNull,
+            ..
+        } = action
+        {
+            return self.pass_down_not_nulls(before.table());
+        }
         let mut passed = action.clone();
         match &mut passed {
             _ if !before.table().is_partitioned => return Ok(()),
@@ -237,6 +250,51 @@ impl Alteration<'_> {
                 ddl.altering(partition)
                     .with_row_type(|table| table.act_downwards(&passed, clauses))
             })?;
+        }
+        Ok(())
+    }
+
+    /// Has the partitions follow the NOT NULL constraints that the table has got or lost since it had the definition `before`.
+    fn pass_down_not_nulls(&self, before: &Table) -> Result<()> {
+        let (ddl, after) = (self.ddl, self.table.table());
+        if !after.is_partitioned {
+            return Ok(());
+        }
+        let has_changed = |of: &&Column| {
+            column_with_id(before, of.id).is_some_and(|old| old.nullable != of.nullable)
+        };
+        for column in after
+            .schema
+            .columns()
+            .iter()
+            .filter(has_changed)
+            .map(|of| &*of.name)
+        {
+            let new = NotNull::of_column(after, column);
+            let op = if new.is_some() {
+                Op::SetNotNull
+            } else {
+                Op::DropNotNull
+            };
+            let action = Action::AlterColumn {
+                column_name: ast::Ident::with_quote('"', column),
+                op,
+            };
+            let clauses = Clauses {
+                not_null_name: new.as_ref().map(|of| of.name.clone()),
+                ..Clauses::default()
+            };
+            for partition in ddl.lock_partitions(after)? {
+                match NotNull::of_column(partition.table(), column) {
+                    Some(_) if new.is_some() => {
+                        ddl.mark_local_not_nulls(partition.table(), |own| own == column, true)?
+                    }
+                    Some(own) if own.is_local(partition.table()) => {}
+                    _ => aurora_sql_syntax::recurse(|| {
+                        ddl.altering(partition).act_downwards(&action, &clauses)
+                    })?,
+                }
+            }
         }
         Ok(())
     }
@@ -300,7 +358,7 @@ impl Alteration<'_> {
             } => has_no_null(&name_of(column_name)),
             Action::AlterColumn { op, .. } => matches!(
                 op,
-                Op::SetDefault { .. } | Op::DropDefault | Op::AddGenerated { .. }
+                Op::SetDefault { .. } | Op::DropDefault | Op::DropNotNull | Op::AddGenerated { .. }
             ),
             // A dump with --clean drops keys in this way.
             Action::DropConstraint { name, .. } => !has_check(before, name),

@@ -7,8 +7,8 @@ use aurora_datum::{Result, SqlState, quoted};
 use aurora_engine::{Subject, Table};
 use aurora_sql_catalog::partitions::is_hidden_check;
 use aurora_sql_catalog::{
-    FullName, Guarded, column_subject, has_key, is_unique_constraint, key_name, note, tuning,
-    visible_column, visible_indexes,
+    FullName, Guarded, NotNull, column_subject, has_key, is_unique_constraint, key_name, note,
+    tuning, visible_column, visible_indexes,
 };
 use aurora_sql_syntax::Privileges;
 use aurora_sql_syntax::error::fail;
@@ -52,11 +52,12 @@ impl Likeness {
 
     /// The columns, the checks and the primary key.
     pub fn elements(&self) -> Result<Vec<Element>> {
+        let not_nulls = self.table().map(NotNull::all_of).unwrap_or_default();
         let mut texts = Vec::from_iter(
             self.directory
                 .attributes(self.source)
                 .iter()
-                .map(|column| self.column(column)),
+                .map(|column| self.column(column, &not_nulls)),
         );
         if let Some(table) = self.table() {
             for name in self.checks(table) {
@@ -70,13 +71,28 @@ impl Likeness {
         texts.iter().map(|text| parse_element(text)).collect()
     }
 
-    fn column(&self, column: &Attribute) -> String {
+    fn column(&self, column: &Attribute, not_nulls: &[NotNull]) -> String {
         let directory = &self.directory;
         let mut words = vec![
             quoted(&column.name),
             directory.type_text(column.ty, column.modifier),
         ];
+        let is_own = |of: &&NotNull| {
+            self.table()
+                .is_some_and(|table| of.column(table) == column.name)
+        };
+        words.extend(
+            not_nulls
+                .iter()
+                .find(is_own)
+                .map(|of| format!("CONSTRAINT {}", quoted(&of.name))),
+        );
         words.extend(column.not_null.then(|| "NOT NULL".to_owned()));
+        let kind = if column.is_virtual {
+            "VIRTUAL"
+        } else {
+            "STORED"
+        };
         words.extend(
             column
                 .collation
@@ -86,7 +102,7 @@ impl Likeness {
             match column.generated_in {
                 Some(_) => self
                     .includes("generated")
-                    .then(|| format!("GENERATED ALWAYS AS ({text}) STORED")),
+                    .then(|| format!("GENERATED ALWAYS AS ({text}) {kind}")),
                 None => self.includes("defaults").then(|| format!("DEFAULT {text}")),
             }
         }));
@@ -177,6 +193,7 @@ impl Ddl<'_> {
         for column in source.schema.columns() {
             if let Some(to) = subject_of(&column.name) {
                 let from = Subject::Column(column.id);
+                copy("comments", note::NOT_NULL_COMMENT, from.clone(), to.clone())?;
                 copy("storage", tuning::STORAGE, from.clone(), to.clone())?;
                 copy("compression", tuning::COMPRESSION, from, to)?;
             }

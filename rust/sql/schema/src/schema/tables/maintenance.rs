@@ -10,6 +10,7 @@ use aurora_engine::Table;
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::predefined::CHECKPOINT;
 use aurora_sql_catalog::{FullName, member_relations, no_relation, short_name, tuning};
+use aurora_sql_syntax::Privileges;
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::tables::{MaintainedTable, MaintenanceWork, Tuning};
 use aurora_sql_system::settings::parse_number;
@@ -94,7 +95,7 @@ impl Ddl<'_> {
             tables = self.tables()?;
             tables
                 .retain(|table| FullName::of_stored(&table.name).database == self.path().database);
-            tables.retain(|table| self.require_owner_of(table).is_ok());
+            tables.retain(|table| self.require_vacuum(table).is_ok());
         }
         for MaintainedTable {
             name,
@@ -106,7 +107,7 @@ impl Ddl<'_> {
                 let columns =
                     Vec::from_iter(columns.iter().map(|name| Ident::with_quote('"', name)));
                 self.positions(&self.table(&table.name)?.columns, &columns)?;
-                self.require_owner_of(table)?;
+                self.require_vacuum(table)?;
                 let list = if *is_only { &mut alone } else { &mut tables };
                 list.push(table.clone());
             }
@@ -115,6 +116,16 @@ impl Ddl<'_> {
             list.retain(|table| !self.path().is_foreign(&FullName::of_stored(&table.name)));
         }
         Ok((tables, alone))
+    }
+
+    /// The owner of a database may vacuum and analyze all of it.
+    fn require_vacuum(&self, table: &Arc<Table>) -> Result<()> {
+        self.require_on(table, Privileges::MAINTAIN)
+            .or_else(|denied| {
+                let database = FullName::new(&FullName::of_stored(&table.name).database, "", "");
+                let owns = self.authority()?.owns(&self.container(&database)?)?;
+                if owns { Ok(()) } else { Err(denied) }
+            })
     }
 
     /// Analyzes tables with their partitions.
@@ -144,7 +155,7 @@ impl Ddl<'_> {
     }
 
     fn cluster(&self, name: &[String], index: Option<&String>) -> Result<()> {
-        let table = self.lock_owned(&self.stored_name(name)?)?;
+        let table = self.lock_maintained(&self.stored_name(name)?)?;
         let is_marked =
             |index: String| tuning::of_index(table.table(), &index, tuning::CLUSTERED).is_some();
         match index {

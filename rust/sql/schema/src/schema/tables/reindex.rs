@@ -9,9 +9,10 @@ use aurora_datum::{Result, SqlState};
 use aurora_engine::{Index, IndexSpec, LockMode, LockWaitPolicy, SchemaChange, Table, Timing};
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::partitions::counterpart;
+use aurora_sql_catalog::predefined::MAINTAIN;
 use aurora_sql_catalog::{FullName, is_system_schema};
-use aurora_sql_syntax::ObjectKind;
 use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{ObjectKind, Privileges};
 use aurora_sql_system::RelationKind;
 
 use crate::schema::Ddl;
@@ -49,7 +50,7 @@ impl Ddl<'_> {
                 return self.require_superuser("the catalog");
             }
             ObjectKind::Schema => {
-                self.require_owner_of_container(&shown)?;
+                self.require_maintainer_of(&shown)?;
                 return self.reindex_all(Some(&shown), is_concurrent);
             }
             _ => self.relation_in(&directory, name)?,
@@ -63,10 +64,10 @@ impl Ddl<'_> {
             Some(RelationKind::Table(table)) => {
                 let only = (kind == ObjectKind::Index).then_some(&*relation.name.name);
                 if is_concurrent {
-                    self.require_owner_of(table)?;
+                    self.require_on(table, Privileges::MAINTAIN)?;
                     self.build_twins(&table.name, only)?;
                 }
-                self.rebuild_with_partitions(self.lock_owned(&table.name)?.table(), only)
+                self.rebuild_with_partitions(self.lock_maintained(&table.name)?.table(), only)
             }
             Some(RelationKind::BuiltIn) => self.require_superuser("the catalog"),
             _ => fail(
@@ -79,7 +80,7 @@ impl Ddl<'_> {
     /// This is all of REINDEX SYSTEM, because the catalog has no indexes.
     pub(super) fn check_reindexed_database(&self, name: &[String]) -> Result<()> {
         match name.is_empty() || name.join(".") == self.path().database {
-            true => self.require_owner_of_container(""),
+            true => self.require_maintainer_of(""),
             false => fail(
                 SqlState::FEATURE_NOT_SUPPORTED,
                 "can only reindex the currently open database",
@@ -88,9 +89,15 @@ impl Ddl<'_> {
     }
 
     /// An empty `schema` stands for the database.
-    fn require_owner_of_container(&self, schema: &str) -> Result<()> {
-        self.authority()?
-            .require_owner(&self.container(&self.path().name(schema, ""))?)
+    fn require_maintainer_of(&self, schema: &str) -> Result<()> {
+        let (authority, container) = (
+            self.authority()?,
+            self.container(&self.path().name(schema, ""))?,
+        );
+        match authority.has_privileges_of(MAINTAIN) {
+            true => Ok(()),
+            false => authority.require_owner(&container),
+        }
     }
 
     /// Rebuilds the indexes of the database, or of one of its schemas.

@@ -13,6 +13,7 @@ use sqlparser::ast;
 use super::tuning::statistics_target;
 use crate::schema::Ddl;
 use crate::schema::constraints::Target;
+use crate::schema::keys::check_not_virtual;
 
 /// As in PostgreSQL.
 const PARTS_MAX: usize = 8;
@@ -92,6 +93,7 @@ impl Ddl<'_> {
                     .0,
                 target.text_of(part),
             );
+            check_not_virtual(&table.columns, bound.slots(), "a statistics object")?;
             if seen.contains(&text) {
                 return fail(
                     SqlState::DUPLICATE_COLUMN,

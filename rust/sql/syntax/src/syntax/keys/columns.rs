@@ -1,8 +1,9 @@
-//! DROP EXPRESSION, and COLLATE after the new type of a column.
+//! SET and DROP EXPRESSION, and COLLATE after the new type of a column.
 
 use aurora_datum::Result;
 use sqlparser::ast::{AlterColumnOperation, AlterTableOperation, DataType, Ident};
 use sqlparser::keywords::Keyword;
+use sqlparser::tokenizer::Token;
 
 use crate::syntax::parse_all;
 use crate::syntax::reader::Reader;
@@ -22,7 +23,14 @@ impl Reader<'_> {
             let action = TableAction::DropExpression(column, reader.take("if exists"));
             return reader.check_finished().map(|()| Some(action));
         }
-        reader.refuse(&["set expression"])?;
+        if reader.take("set expression as") {
+            let tree = parse_all(self.text, reader.rest.to_vec(), |parser| {
+                parser.expect_token(&Token::LParen)?;
+                let tree = parser.parse_expr()?;
+                parser.expect_token(&Token::RParen).map(|_| tree)
+            })?;
+            return Ok(Some(TableAction::SetExpression(column, Box::new(tree))));
+        }
         let had_set = reader.take("set data");
         let mut declaration = reader
             .rest

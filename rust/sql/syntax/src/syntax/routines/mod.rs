@@ -135,7 +135,7 @@ impl Reader<'_> {
             Some(_) => (Vec::new(), self.comma_separated(Self::identifier)?),
             None => (self.comma_separated(Self::signature)?, Vec::new()),
         };
-        let how = self.granting(is_revoke, "grant option", is_only_option)?;
+        let how = self.granting(is_revoke, is_only_option)?;
         Ok(Some(RoutineStatement {
             kind,
             action: RoutineAction::Grant {

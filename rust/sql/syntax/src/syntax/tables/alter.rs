@@ -1,7 +1,7 @@
 //! ALTER TABLE.
 
 use aurora_datum::{Error, Result};
-use sqlparser::ast::AlterTableOperation;
+use sqlparser::ast::{AlterColumnOperation, AlterTableOperation};
 use sqlparser::tokenizer::Token;
 
 use super::tree::{AlterTable, Clauses, TableAction, Triggers};
@@ -116,6 +116,19 @@ impl Reader<'_> {
     }
 
     fn addition(mut self) -> Result<TableAction> {
+        if let Some((column_name, not_null_name, is_not_valid)) = self.not_null_constraint()? {
+            if is_not_valid {
+                return Err(Error::unsupported("NOT VALID on a NOT NULL constraint")
+                    .with_hint("add CHECK (column IS NOT NULL) NOT VALID instead"));
+            }
+            let op = AlterColumnOperation::SetNotNull;
+            let action = AlterTableOperation::AlterColumn { column_name, op };
+            let clauses = Clauses {
+                not_null_name,
+                ..Clauses::default()
+            };
+            return Ok(TableAction::Parsed(Box::new(action), clauses));
+        }
         if self.is_at_constraint() {
             let (constraint, clauses) = self.table_constraint()?;
             let action = AlterTableOperation::AddConstraint {
@@ -125,7 +138,7 @@ impl Reader<'_> {
             return Ok(TableAction::Parsed(Box::new(action), clauses));
         }
         let (column_keyword, if_not_exists) = (self.take("column"), self.take("if not exists"));
-        let (column_def, clauses) = self.with_clauses(|parser| parser.parse_column_def())?;
+        let (column_def, clauses) = self.column_def()?;
         let action = AlterTableOperation::AddColumn {
             column_keyword,
             if_not_exists,

@@ -194,11 +194,14 @@ impl Reader<'_> {
     pub(super) fn table_element(mut self) -> Result<Element> {
         if self.take("like") {
             self.like()
+        } else if let Some((column, name, _)) = self.not_null_constraint()? {
+            // A new table has no rows, so NOT VALID means nothing.
+            Ok(Element::NotNull(column, name))
         } else if self.is_at_constraint() {
             let (constraint, clauses) = self.table_constraint()?;
             Ok(Element::Constraint(Box::new(constraint), clauses))
         } else {
-            let (column, clauses) = self.with_clauses(|parser| parser.parse_column_def())?;
+            let (column, clauses) = self.column_def()?;
             Ok(Element::Column(Box::new(column), clauses))
         }
     }

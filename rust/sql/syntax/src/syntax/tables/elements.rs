@@ -1,6 +1,7 @@
 //! Lists in parentheses, and the clauses of columns and constraints that `sqlparser` lacks.
 
 use aurora_datum::{Error, Result};
+use sqlparser::ast::{ColumnDef, ColumnOption, GeneratedExpressionMode, Ident};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -23,6 +24,26 @@ fn refuse_temporal_key(constraint: &[TokenWithSpan]) -> Result<()> {
             "PERIOD in a foreign key",
         ),
     ])
+}
+
+fn unsupported_on_not_null(clause: &str) -> Error {
+    Error::unsupported(format!(
+        "{} on a NOT NULL constraint",
+        clause.to_ascii_uppercase()
+    ))
+}
+
+/// The position after the parentheses of a column's GENERATED ALWAYS AS.
+fn end_of_generation(column: &[TokenWithSpan]) -> Option<usize> {
+    let is_start = |part: &[TokenWithSpan]| {
+        begins_with(part, "generated always as") && part[3].token == Token::LParen
+    };
+    let (open, mut depth) = (column.windows(4).position(is_start)? + 3, 0);
+    let close = column[open..].iter().position(|next| {
+        depth += nesting(&next.token);
+        depth == 0
+    })?;
+    Some(open + close + 1)
 }
 
 impl<'a> Reader<'a> {
@@ -49,14 +70,66 @@ impl<'a> Reader<'a> {
             "unique",
             "primary",
             "foreign",
+            "not null",
             "exclude using",
         ];
         starts.iter().any(|words| begins_with(self.rest, words))
             || matches!(self.rest, [first, next, ..] if is_word(first, "exclude") && next.token == Token::LParen)
     }
 
+    /// Reads all remaining tokens if they are the table constraint NOT NULL. Returns its column, its name, and whether it
+    /// is NOT VALID.
+    pub(super) fn not_null_constraint(&self) -> Result<Option<(Ident, Option<String>, bool)>> {
+        let mut reader = self.clone();
+        let name = reader.read_after("constraint", Self::identifier)?;
+        if !reader.take("not null") {
+            return Ok(None);
+        }
+        let (column, mut is_not_valid) = (Ident::with_quote('"', reader.identifier()?), false);
+        while !reader.rest.is_empty() {
+            let refused = [
+                "no inherit",
+                "deferrable",
+                "initially deferred",
+                "enforced",
+                "not enforced",
+            ];
+            if let Some(clause) = reader.take_any(&refused) {
+                return Err(unsupported_on_not_null(clause));
+            }
+            is_not_valid |=
+                reader.expect_any(&["not valid", "not deferrable", "initially immediate"])?
+                    == "not valid";
+        }
+        Ok(Some((column, name, is_not_valid)))
+    }
+
+    /// Reads a whole column. The parser knows only STORED, so that stands in for VIRTUAL until it has run.
+    pub(super) fn column_def(self) -> Result<(ColumnDef, Clauses)> {
+        let end = end_of_generation(self.rest);
+        let end = end.filter(|end| !begins_with(&self.rest[*end..], "stored"));
+        let mut tokens = self.rest.to_vec();
+        if let Some(end) = end {
+            let stored = TokenWithSpan::new(Token::make_keyword("STORED"), tokens[end - 1].span);
+            let written = usize::from(begins_with(&tokens[end..], "virtual"));
+            tokens.splice(end..end + written, [stored]);
+        }
+        let (mut def, clauses) =
+            Reader::new(self.text, &tokens).with_clauses(|parser| parser.parse_column_def())?;
+        for of in def.options.iter_mut().filter(|_| end.is_some()) {
+            if let ColumnOption::Generated {
+                generation_expr_mode: Some(mode),
+                ..
+            } = &mut of.option
+            {
+                *mode = GeneratedExpressionMode::Virtual;
+            }
+        }
+        Ok((def, clauses))
+    }
+
     /// Reads a whole column or constraint. `rule` gets the tokens without the clauses that it does not know.
-    pub(super) fn with_clauses<T>(
+    fn with_clauses<T>(
         mut self,
         rule: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
     ) -> Result<(T, Clauses)> {
@@ -112,6 +185,8 @@ impl<'a> Reader<'a> {
                 return Err(Error::unsupported("NOT VALID on a unique or primary key"));
             }
             clauses.is_not_valid = true;
+        } else if begins_with(self.rest, "no inherit") && follows("not null") {
+            return Err(unsupported_on_not_null("no inherit"));
         } else if begins_with(self.rest, "no inherit") && has(&["check"]) {
             clauses.is_no_inherit = self.take("no inherit");
         } else if matches!(self.rest, [with, open, ..] if is_word(with, "with") && open.token == Token::LParen)

@@ -68,6 +68,8 @@ pub struct TableSource {
 pub enum Element {
     Column(Box<ast::ColumnDef>, Clauses),
     Constraint(Box<ast::TableConstraint>, Clauses),
+    /// `NOT NULL column`, with the constraint's name if it has one.
+    NotNull(ast::Ident, Option<String>),
     /// With what it includes, in lower case and with ALL spelled out.
     Like(Path, Vec<&'static str>),
 }
@@ -83,6 +85,8 @@ pub struct Clauses {
     pub parameters: StorageParameters,
     pub storage: Option<String>,
     pub compression: Option<String>,
+    /// ADD CONSTRAINT ... NOT NULL is read as SET NOT NULL with this name.
+    pub not_null_name: Option<String>,
 }
 
 /// REFRESH MATERIALIZED VIEW.
@@ -114,6 +118,7 @@ pub enum TableAction {
     },
     /// With the column, and whether it has IF EXISTS.
     DropExpression(String, bool),
+    SetExpression(String, Box<ast::Expr>),
     Parsed(Box<ast::AlterTableOperation>, Clauses),
     Object(Box<ObjectAction>),
     AlterConstraint(String, Option<ast::ConstraintCharacteristics>),

@@ -130,6 +130,7 @@ impl Family {
         builder.add_indexes();
         builder.add_rules();
         builder.family.array_type = Some(builder.oid("array", ""));
+        builder.add_not_nulls();
         builder.family.with_keys(None)
     }
 
@@ -304,6 +305,7 @@ impl Builder<'_> {
             not_null: !column.nullable,
             missing: missing_value(table, position, &column),
             generated_in: column.generation.is_some().then(|| self.oid("table", "")),
+            is_virtual: column.is_virtual,
             collation: column.collation,
             default_oid: if default.is_some() {
                 self.oid("default", &column.name)

@@ -116,6 +116,7 @@ pub struct Attribute {
     pub lacks_type: bool,
     /// For a generated column, whose expression is its `default`: the OID of its table.
     pub generated_in: Option<u32>,
+    pub is_virtual: bool,
     /// `None` for that of its type.
     pub collation: Option<&'static TextCollation>,
     /// `a` for ALWAYS, `d` for BY DEFAULT, or empty.
@@ -139,6 +140,7 @@ impl Attribute {
             default: None,
             lacks_type: false,
             generated_in: None,
+            is_virtual: false,
             collation: None,
             identity: "",
             sequence: None,
@@ -167,6 +169,8 @@ pub struct Constraint {
 pub struct ConstraintState {
     pub is_not_valid: bool,
     pub is_no_inherit: bool,
+    /// Whether a partition has declared it, although its parent has it too.
+    pub is_local: bool,
     pub is_full: bool,
     /// The numbers of the columns after ON DELETE SET NULL or SET DEFAULT.
     pub delete_sets: Vec<usize>,
@@ -177,6 +181,7 @@ pub enum ConstraintKind {
     Unique,
     Exclusion,
     Trigger,
+    NotNull,
     Check(String),
     ForeignKey(ReferenceDef),
 }

@@ -139,6 +139,17 @@ impl Inventory {
         families.flat_map(|family| &family.relations).filter(is_it)
     }
 
+    /// Whether another table in the schema of the one with the name `stored` in the engine has a constraint with a name.
+    pub fn has_constraint_beside(&self, stored: &str, name: &str) -> bool {
+        let own = FullName::of_stored(stored);
+        self.find(Key::Name(name)).any(|family| {
+            let other = &family.head().name;
+            (&other.database, &other.schema) == (&own.database, &own.schema)
+                && other.name != own.name
+                && family.constraints.iter().any(|of| of.name == name)
+        })
+    }
+
     /// Whether a relation has a name, other than the table with the name `stored` in the engine and its parts.
     pub fn has_other(&self, name: &FullName, stored: &str) -> bool {
         self.find(Key::full(name)).any(|family| {

@@ -4,9 +4,9 @@ use aurora_datum::{Modifier, Type, quoted};
 use aurora_engine::{Index, IndexSource, Subject, Table, Timing};
 use aurora_sql_catalog::partitions::whole_key;
 use aurora_sql_catalog::{
-    FullName, SqlColumn, TextCollation, TextPart, column_with_id, constraint_name, declared_type,
-    has_key, included_columns, is_unique_constraint, key_name, note, primary_index,
-    visible_indexes,
+    FullName, NotNull, SqlColumn, TextCollation, TextPart, column_subject, column_with_id,
+    constraint_name, declared_type, has_key, included_columns, is_unique_constraint, key_name,
+    note, primary_index, visible_indexes,
 };
 use aurora_sql_syntax::overloads::without_marks;
 use aurora_sql_syntax::{called_function, with_column_names};
@@ -163,6 +163,32 @@ impl Builder<'_> {
         }
     }
 
+    pub(super) fn add_not_nulls(&mut self) {
+        let (table, owner) = (self.table, self.family.head().oid);
+        for of in NotNull::all_of(table) {
+            let (is_local, NotNull { position, name }) = (of.is_local(table), of);
+            let oid = self.oid("not null", &table.schema.columns()[position].id.to_string());
+            self.family.constraints.push(Constraint {
+                oid,
+                name,
+                table: owner,
+                kind: ConstraintKind::NotNull,
+                columns: vec![number_of(table, position)],
+                index: 0,
+                timing: Timing::Immediate,
+                state: ConstraintState {
+                    is_local,
+                    ..ConstraintState::default()
+                },
+                comment: noted(
+                    table,
+                    column_subject(table, position),
+                    note::NOT_NULL_COMMENT,
+                ),
+            });
+        }
+    }
+
     fn add_constraint(
         &mut self,
         name: &str,
@@ -178,6 +204,7 @@ impl Builder<'_> {
         let state = ConstraintState {
             is_not_valid: !table.definition.is_validated(name),
             is_no_inherit: member_note(table, name, note::NO_INHERIT).is_some(),
+            is_local: false,
             is_full: key.is_some_and(|key| key.is_full),
             delete_sets: key.map_or_else(Vec::new, |key| numbers_of(table, &key.delete_sets)),
         };

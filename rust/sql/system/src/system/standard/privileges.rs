@@ -131,7 +131,7 @@ pub(super) fn open_to_all(
 fn on_tables(d: &Directory, with_public: bool) -> Rows {
     let mut rows = Rows::new();
     for of in d.relations().filter(|of| has_rows(of)) {
-        for one in granted(d, d.rights(of), Securable::Table.privileges(), with_public) {
+        for one in granted(d, d.rights(of), Privileges::STANDARD, with_public) {
             let row = one.row(d, row![of.name.schema, of.name.name]);
             rows.push([row, row![yes(one.privilege == "SELECT")]].concat());
         }

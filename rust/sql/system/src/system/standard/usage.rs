@@ -34,7 +34,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST + 5, "constraint_table_usage",
         "table_catalog:name table_schema:name table_name:name constraint_catalog:name constraint_schema:name \
          constraint_name:name",
-        |d| d.constraints().filter(|of| !matches!(of.kind, ConstraintKind::Check(..) | ConstraintKind::Trigger | ConstraintKind::Exclusion)).filter_map(|of| {
+        |d| d.constraints().filter(|of| !matches!(of.kind, ConstraintKind::Check(..) | ConstraintKind::NotNull | ConstraintKind::Trigger | ConstraintKind::Exclusion)).filter_map(|of| {
             let used = d.relation(d.referred(of).map_or(of.table, |parent| parent.table)).filter(|used| Viewer::of(d).owns(used.oid))?;
             Some(of_relation(d, used, row![d.database(), d.relation(of.table)?.name.schema, of.name]))
         }).collect()),

@@ -62,12 +62,12 @@ impl<'d> Viewer<'d> {
 
     /// Whether it has any privilege on a table, a view or a sequence.
     pub fn sees(&self, of: &Relation) -> bool {
-        self.has_on_part(of, Securable::Table.privileges() | Privileges::USAGE)
+        self.has_on_part(of, Privileges::STANDARD | Privileges::USAGE)
     }
 
     /// Constraints and triggers need a privilege other than SELECT.
     pub fn may_change(&self, of: &Relation) -> bool {
-        self.has_on_part(of, Securable::Table.privileges() - Privileges::SELECT)
+        self.has_on_part(of, Privileges::STANDARD - Privileges::SELECT)
     }
 
     /// Whether it has one of these privileges on a column, or on the whole relation.

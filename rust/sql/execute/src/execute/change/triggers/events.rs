@@ -381,7 +381,7 @@ impl Events {
         let of = &mut self.operations[operation];
         for (table, row) in of.transition_tables.iter_mut().zip(rows) {
             if let (Some(table), Some(_)) = (table, row) {
-                table.push(of.set.image(row, true))?;
+                table.push(of.set.without_virtual(of.set.image(row, true)))?;
             }
         }
         Ok(())

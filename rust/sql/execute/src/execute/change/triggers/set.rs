@@ -256,6 +256,22 @@ impl TriggerSet {
         )
     }
 
+    /// A record as a trigger's function sees it. Only a WHEN condition has the values of virtual columns.
+    pub fn without_virtual(&self, image: Datum) -> Datum {
+        if image.is_null() || !self.columns.iter().any(|of| of.is_virtual) {
+            return image;
+        }
+        let visible = self.columns.iter().filter(|of| !of.hidden);
+        let values = visible
+            .zip(fields(&image))
+            .map(|(column, value)| match column.is_virtual {
+                true => Datum::Null,
+                false => value.clone(),
+            });
+        let (names, values) = (self.field_names.clone(), values.collect());
+        Datum::Record(Record { names, values }.into())
+    }
+
     /// Copies a record into a row. The generated columns stay as they are, unless the record `is_complete`.
     pub fn copy_image(&self, image: &Datum, is_complete: bool, row: &mut [Datum]) {
         let visible = self
@@ -313,7 +329,10 @@ impl TriggerSet {
     ) -> Result<()> {
         let next = RefCell::new(next);
         let series = Series {
-            next: &|result, may_follow| (*next.borrow_mut())(result, may_follow),
+            next: &|result, may_follow| {
+                let images = (*next.borrow_mut())(result, may_follow)?;
+                Ok(images.map(|images| images.map(|image| self.without_virtual(image))))
+            },
             is_ahead_of_writes: self.all[trigger.0].trigger.timing == TriggerTiming::Before,
         };
         self.invoke(firing, trigger, first, &[], Some(series))
@@ -324,10 +343,11 @@ impl TriggerSet {
         &self,
         firing: Firing<'_>,
         (index, event): (usize, TriggerEvent),
-        [old, new]: Images,
+        images: Images,
         transition_tables: &[(String, Datum)],
         series: Option<Series<'_>>,
     ) -> Result<Datum> {
+        let [old, new] = images.map(|image| self.without_virtual(image));
         let Ready { trigger, call, .. } = &self.all[index];
         let Some(call) = call else {
             return match trigger.built_in() {

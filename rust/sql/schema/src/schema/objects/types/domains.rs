@@ -2,7 +2,7 @@
 
 use aurora_datum::{Definition, Domain, DomainCheck, DomainExpr, Error, Result, SqlState, Type};
 use aurora_sql_binder::{bind_domain_check, bind_domain_default};
-use aurora_sql_catalog::{Object, SqlColumn};
+use aurora_sql_catalog::{Object, SqlColumn, domain_not_null};
 use aurora_sql_syntax::DomainAction;
 use aurora_sql_syntax::error::fail;
 use sqlparser::ast;
@@ -32,9 +32,23 @@ impl<'a> Draft<'a> {
         found.ok_or_else(|| Error::new(SqlState::UNDEFINED_OBJECT, missing))
     }
 
+    fn is_not_null_called(&self, name: &str) -> bool {
+        domain_not_null(self.1, &self.0).is_some_and(|own| own == name)
+    }
+
+    fn drop_not_null(&mut self) {
+        (
+            self.0.not_null,
+            self.0.not_null_name,
+            self.0.not_null_comment,
+        ) = (false, None, None);
+    }
+
     /// The given name for a check, or else a free one.
     fn new_name(&self, given: Option<&String>) -> Result<String> {
-        let is_taken = |name: &String| self.0.checks.iter().any(|check| check.name == *name);
+        let is_taken = |name: &String| {
+            self.0.checks.iter().any(|check| check.name == *name) || self.is_not_null_called(name)
+        };
         match given {
             Some(name) if is_taken(name) => fail(
                 SqlState::DUPLICATE_OBJECT,
@@ -88,6 +102,8 @@ impl Ddl<'_> {
                 base,
                 modifier,
                 not_null: false,
+                not_null_name: None,
+                not_null_comment: None,
                 default,
                 checks: Vec::new(),
             },
@@ -117,7 +133,10 @@ impl Ddl<'_> {
         text: Option<String>,
     ) -> Result<()> {
         let mut draft = Draft::of(object)?;
-        draft.check(name)?.comment = text;
+        match draft.is_not_null_called(name) {
+            true => draft.0.not_null_comment = text,
+            false => draft.check(name)?.comment = text,
+        }
         self.redefine(object, draft.finish(), false)
     }
 
@@ -145,7 +164,27 @@ impl Ddl<'_> {
                 draft.0.default = Some(self.domain_default(text, &draft.column()?)?);
             }
             DomainAction::SetDefault(_) => draft.0.default = None,
-            DomainAction::SetNotNull(not_null) => draft.0.not_null = *not_null,
+            DomainAction::SetNotNull(_) if draft.0.not_null => {}
+            DomainAction::SetNotNull(name) => {
+                let name = name.as_ref().map(|name| draft.new_name(Some(name)));
+                (draft.0.not_null, draft.0.not_null_name) = (true, name.transpose()?);
+            }
+            DomainAction::DropNotNull => draft.drop_not_null(),
+            DomainAction::DropCheck { name, .. } if draft.is_not_null_called(name) => {
+                draft.drop_not_null()
+            }
+            DomainAction::RenameCheck(name, to) if draft.is_not_null_called(name) => {
+                draft.0.not_null_name = Some(draft.new_name(Some(to))?)
+            }
+            DomainAction::Validate(name) if draft.is_not_null_called(name) => {
+                return fail(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!(
+                        "constraint \"{name}\" of domain \"{}\" is not a check constraint",
+                        draft.1
+                    ),
+                );
+            }
             DomainAction::AddCheck {
                 name,
                 condition,
