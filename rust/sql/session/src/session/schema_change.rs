@@ -146,7 +146,9 @@ fn admits_readers(action: &TableAction) -> bool {
                 }
         ),
         TableAction::Object(action) => only_tunes(action),
-        TableAction::DropExpression(..) | TableAction::AlterConstraint(..) => false,
+        TableAction::DropExpression(..)
+        | TableAction::SetExpression(..)
+        | TableAction::AlterConstraint(..) => false,
     }
 }
 
