@@ -42,8 +42,8 @@ def test_what_an_earlier_release_would_misread_raises_the_level(tmp_path, statem
 def test_the_python_api_sees_virtual_columns_and_its_tables_have_named_constraints():
     with au.open(memory=True) as db:
         run(db, "CREATE TABLE t (id int PRIMARY KEY, n int, v int GENERATED ALWAYS AS (n * 2))")
-        db.table("t").insert({"id": 1, "n": 4})
-        assert db.table("t").get(1).v == 8
+        db.insert("t", {"id": 1, "n": 4})
+        assert db.get("t", 1).v == 8
         db.set_not_null("t", "n")
         assert run(db, NOT_NULLS) == [("t_id_not_null",), ("t_n_not_null",)]
 

@@ -46,7 +46,19 @@ impl Ddl<'_> {
             ));
             return Ok(tag.to_owned());
         }
-        names.claim_relation(short_name(&name))?;
+        if let Err(taken) = names.claim_relation(short_name(&name)) {
+            // PostgreSQL finds the faults of columns first.
+            for element in create
+                .elements
+                .iter()
+                .filter(|_| taken.state() == SqlState::DUPLICATE_TABLE && parent.is_none())
+            {
+                if let Element::Column(def, _) = element {
+                    self.new_column(def)?;
+                }
+            }
+            return Err(taken);
+        }
         names.notes = self.owner_notes(&name)?;
         if let Some(action) = create.on_commit {
             self.note_commit_action(&full, action, &mut names.notes)?;

@@ -21,6 +21,7 @@ use sqlparser::ast::{self, ReferentialAction};
 
 use super::Ddl;
 use super::constraints::{Constraint, Target};
+use super::keys::check_not_virtual;
 use super::keys::{converted_key, needs_key, reference_key};
 use super::names::{Names, index_specs};
 use super::objects::{Item, still_needed};
@@ -34,6 +35,12 @@ impl Ddl<'_> {
         key: &ast::ForeignKeyConstraint,
         names: &mut Names<'_>,
     ) -> Result<ReferenceSpec> {
+        // A column that does not exist is reported below.
+        let own = constraint
+            .columns
+            .iter()
+            .filter_map(|of| self.position(table.columns, of).ok());
+        check_not_virtual(table.columns, own, "a foreign key")?;
         let parent = self.parent_name(table.name, &key.foreign_table)?;
         let other = (parent != table.name)
             .then(|| {

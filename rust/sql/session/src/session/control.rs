@@ -45,6 +45,14 @@ impl Session {
                 self.discard_sequences();
                 "DISCARD SEQUENCES"
             }
+            // It has no effect outside a block, but the names must be right.
+            Control::SetConstraints {
+                names: Some(names),
+                deferred,
+            } if self.block.is_none() && self.settings.read_at.is_empty() => {
+                let txn = self.source().begin(host, &self.settings, true)?;
+                return set_constraints(&txn, &self.settings, host, Some(&names), deferred);
+            }
             Control::SetConstraints { .. }
                 if self.block.is_none() || !self.settings.read_at.is_empty() =>
             {

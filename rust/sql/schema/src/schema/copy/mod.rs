@@ -87,9 +87,9 @@ impl Ddl<'_> {
             return syntax_error("WHERE clause not allowed with COPY TO; copy a query");
         }
         let options = Options::new(clauses.options, *to, self.context.styles.encoding)?;
-        let end = End::of(target, self.client)?;
+        let end = || End::of(target, self.client);
         match source {
-            CopySource::Query(query) => self.copy_to(query, None, end, &options),
+            CopySource::Query(query) => self.copy_to(query, None, end()?, &options),
             CopySource::Table {
                 table_name: name,
                 columns,
@@ -122,7 +122,12 @@ impl Ddl<'_> {
                             text: &text,
                             ..*self
                         }
-                        .copy_to(&query, Some(table.name()), end, &options),
+                        .copy_to(
+                            &query,
+                            Some(table.name()),
+                            end()?,
+                            &options,
+                        ),
                         _ => unreachable!("the text is a query"),
                     },
                     _ => unreachable!("the text is a query"),
@@ -133,7 +138,7 @@ impl Ddl<'_> {
                 columns,
             } => {
                 // A client sends its rows only once, so nobody may replace the table meanwhile, not even another COPY.
-                let name = self.table_name(name)?;
+                let (end, name) = (end()?, self.table_name(name)?);
                 let hold = |engine: &Engine, txn: &mut Txn| {
                     engine.lock_table(txn, &name, LockMode::Write, LockWaitPolicy::Wait)
                 };

@@ -4,7 +4,7 @@
 
 use aurora_datum::{Error, Result, Type};
 use aurora_engine::Table;
-use aurora_sql_catalog::{SqlColumn, SqlTable, has_foreign_key, included_columns};
+use aurora_sql_catalog::{SqlColumn, SqlTable, included_columns};
 use aurora_sql_plan::Expr;
 use aurora_sql_syntax::routines::marked_routines;
 use aurora_sql_syntax::{marked_types, refuse};
@@ -49,16 +49,7 @@ pub(in crate::schema) fn check_virtual_keys(
     }
     check_not_virtual(columns, table.key(), "a primary key")?;
     let is_new = |name: &str| before.is_none_or(|old| !old.definition.has_member(name));
-    for key in stored.references.iter().filter(|key| is_new(&key.def.name)) {
-        check_not_virtual(
-            columns,
-            key.columns.iter().map(|at| usize::from(*at)),
-            "a foreign key",
-        )?;
-    }
-    for index in (stored.indexes.iter())
-        .filter(|of| is_new(of.name()) && !has_foreign_key(stored, of.name()))
-    {
+    for index in (stored.indexes.iter()).filter(|of| is_new(of.name())) {
         let read = (0..columns.len()).filter(|at| index.reads(*at));
         check_not_virtual(
             columns,
