@@ -30,7 +30,10 @@ def test_names_and_plain_grants_need_no_higher_level(tmp_path):
         ("GRANT a TO b WITH SET FALSE", "NOT pg_has_role('b', 'a', 'SET')"),
         ("GRANT a TO b WITH INHERIT FALSE", "NOT pg_has_role('b', 'a', 'USAGE')"),
         ("GRANT pg_maintain TO b", "has_table_privilege('b', 't', 'MAINTAIN')"),
-        ("ALTER TABLE t ADD v int GENERATED ALWAYS AS (n)", "EXISTS (SELECT FROM pg_attribute WHERE attgenerated = 'v')"),
+        (
+            "ALTER TABLE t ADD v int GENERATED ALWAYS AS (n)",
+            "EXISTS (SELECT FROM pg_attribute WHERE attgenerated = 'v')",
+        ),
     ],
 )
 def test_what_an_earlier_release_would_misread_raises_the_level(tmp_path, statement, holds):
@@ -42,8 +45,9 @@ def test_what_an_earlier_release_would_misread_raises_the_level(tmp_path, statem
 def test_the_python_api_sees_virtual_columns_and_its_tables_have_named_constraints():
     with au.open(memory=True) as db:
         run(db, "CREATE TABLE t (id int PRIMARY KEY, n int, v int GENERATED ALWAYS AS (n * 2))")
-        db.insert("t", {"id": 1, "n": 4})
-        assert db.get("t", 1).v == 8
+        with db.transaction() as tx:
+            tx.insert("t", {"id": 1, "n": 4})
+            assert tx.get("t", 1).v == 8
         db.set_not_null("t", "n")
         assert run(db, NOT_NULLS) == [("t_id_not_null",), ("t_n_not_null",)]
 

@@ -97,7 +97,7 @@ def test_psql_lists_roles_and_privileges(shop):
         "aurora_read_past|Cannot login|{}",
         "odd one||{}",
         "readers|Cannot login|{}",
-        "s|v|view|ann=arwdDxt/ann",
+        "s|v|view|ann=arwdDxtm/ann",
         "readers=r/ann||",
         "s|ann|ann=UC/ann",
         "=U/ann|",

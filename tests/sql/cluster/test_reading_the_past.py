@@ -84,7 +84,7 @@ def test_both_the_login_and_the_role_that_is_set_must_qualify(db):
     for user in ("ann", "admin"):
         assert read(db, user, lsn, "SET ROLE readers", COUNT) == DENIED
     assert read(db, "admin", lsn, "SET SESSION AUTHORIZATION bob", COUNT) == DENIED
-    run(db, "GRANT aurora_read_past TO readers", "ALTER ROLE bob NOINHERIT", "GRANT admin TO bob")
+    run(db, "GRANT aurora_read_past TO readers", "GRANT readers, admin TO bob WITH INHERIT FALSE")
     assert read(db, "ann", lsn, "SET ROLE readers", COUNT) == [(1,)]
     for role in ("readers", "admin"):
         assert read(db, "bob", lsn, f"SET ROLE {role}", COUNT) == DENIED

@@ -208,6 +208,8 @@ def test_the_catalog_describes_tables_of_the_python_api(db):
     assert run(db, columns) == [("name", "text", "NO"), ("stock", "bigint", "YES"), ("id", "bigint", "NO")]
     assert run(db, "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid <> 0 ORDER BY 1") == [
         ("CHECK ((stock >= 0))",),
+        ("NOT NULL id",),
+        ("NOT NULL name",),
         ("PRIMARY KEY (id)",),
     ]
     assert run(db, "SELECT pg_get_indexdef('by_name'::regclass)") == [
