@@ -43,7 +43,7 @@ CUTS ?= 16
 PYTHONS ?=
 # An installation of MySQL 8, with its programs in bin/. The tests read it too.
 export MYSQL_DIR ?= $(CURDIR)/.mysql
-# An installation of PostgreSQL with pgvector, likewise.
+# An installation of PostgreSQL 18 with pgvector, likewise.
 export PGVECTOR_DIR ?= $(CURDIR)/.pgvector
 
 # How many cases the random tests run: "quick" or "full". The tests read it too, and default to "full" without make.
@@ -143,8 +143,7 @@ test-power: debug-engine etcd disk-tools ## CUTS=n simulated power cuts for each
 	PATH="$$PATH:/usr/sbin" $(CACHE_BYTECODE) $(PY) -m tests.power --cuts $(CUTS) $(if $(SEED),--seed $(SEED)) $(ONLY)
 
 .PHONY: test-apps
-test-apps: setup postgres mysql $(VENV)/.lock ## Real applications on PostgreSQL or MySQL and on ours; a full run rewrites the compatibility page; ONLY="rails django:schema"
-	-@$(MAKE) --no-print-directory pgvector
+test-apps: setup postgres pgvector mysql $(VENV)/.lock ## Real applications on PostgreSQL or MySQL and on ours; a full run rewrites the compatibility page; ONLY="rails django:schema"
 	$(PY) -m tests.apps $(or $(ONLY),--timed --publish)
 	$(if $(ONLY),,$(PY) -m tests.apps.aws_driver)
 
@@ -248,7 +247,7 @@ profile: dev-tools ## Record the profile that guides release builds; LLVM_PROFDA
 	$(MAKE) setup
 
 .PHONY: record-sql
-record-sql: debug-engine postgres $(if $(FILES),$(if $(findstring pgvector,$(FILES))$(findstring postgres18,$(FILES)),pgvector),pgvector) ## Record PostgreSQL's answers in tests/sql/cases; FILES=path for some files
+record-sql: debug-engine pgvector ## Record PostgreSQL's answers in tests/sql/cases; FILES=path for some files
 	$(PY) -m tests.sql.record $(FILES)
 
 .PHONY: record-mysql
@@ -262,26 +261,25 @@ APT_INSTALL = { \
 	$$sudo apt-get update --quiet; \
 	$$sudo env DEBIAN_FRONTEND=noninteractive apt-get install --quiet --yes --no-install-recommends $(1); }
 
-# The places are those in which tests/sql/postgres.py looks.
 .PHONY: postgres
-postgres: ## Install Debian's PostgreSQL, the reference for the SQL tests, if there is none
+postgres: ## Install Debian's PostgreSQL, for the benchmarks and the examples, if there is none
 	@compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || $(call APT_INSTALL,postgresql)
 
 .PHONY: pgvector
-pgvector: ## Install conda-forge's PostgreSQL 18 with pgvector into .pgvector, the reference for vectors and newer SQL; PGVECTOR_DIR=path names another
+pgvector: ## Install conda-forge's PostgreSQL 18 with pgvector into .pgvector, the reference for the SQL tests; PGVECTOR_DIR=path names another
 	@test -x "$(PGVECTOR_DIR)/bin/initdb" || { \
-		command -v micromamba >/dev/null || { echo "pgvector is installed with micromamba, which is not on PATH; install it, or set PGVECTOR_DIR to an installation" >&2; exit 1; }; \
+		command -v micromamba >/dev/null || { echo "$(call NO_MICROMAMBA,PostgreSQL 18,PGVECTOR_DIR)" >&2; exit 1; }; \
 		micromamba create --quiet --yes --prefix "$(PGVECTOR_DIR)" --override-channels --channel conda-forge \
 			'pgvector=0.8.*' 'postgresql=18.*'; }
 
 .PHONY: mysql
 mysql: ## Install conda-forge's MySQL 8 into .mysql, the reference for the MySQL tests; MYSQL_DIR=path names another
 	@test -x "$(MYSQL_DIR)/bin/mysqld" || { \
-		command -v micromamba >/dev/null || { echo "$(NO_MICROMAMBA)" >&2; exit 1; }; \
+		command -v micromamba >/dev/null || { echo "$(call NO_MICROMAMBA,MySQL 8,MYSQL_DIR)" >&2; exit 1; }; \
 		micromamba create --quiet --yes --prefix "$(MYSQL_DIR)" --override-channels --channel conda-forge \
 			'mysql-server=8.*' 'mysql-client=8.*'; }
 
-NO_MICROMAMBA := MySQL 8 is installed with micromamba, which is not on PATH; install it, or set MYSQL_DIR to an installation
+NO_MICROMAMBA = $(1) is installed with micromamba, which is not on PATH; install it, or set $(2) to an installation
 
 .PHONY: mariadb
 mariadb: ## Install Debian's MariaDB, the peer of the MySQL benchmarks, and sysbench, if they are missing
@@ -326,7 +324,9 @@ clients: postgres etcd promtool chromium $(VENV)/.mysqlclient ## Install the cli
 	@test -f "$${JDBC_JAR:-/usr/share/java/postgresql.jar}" || $(call APT_INSTALL,libpostgresql-jdbc-java)
 	@command -v sysbench >/dev/null || $(call APT_INSTALL,sysbench)
 	@if command -v micromamba >/dev/null || test -x "$(MYSQL_DIR)/bin/mysqld"; then $(MAKE) mysql; \
-		else echo "$(NO_MICROMAMBA). The tests that need it will be skipped." >&2; fi
+		else echo "$(call NO_MICROMAMBA,MySQL 8,MYSQL_DIR). The tests that need it will be skipped." >&2; fi
+	@if command -v micromamba >/dev/null || test -x "$(PGVECTOR_DIR)/bin/initdb"; then $(MAKE) pgvector; \
+		else echo "$(call NO_MICROMAMBA,PostgreSQL 18,PGVECTOR_DIR). The tests that need it will be skipped." >&2; fi
 
 .PHONY: docs
 docs: $(VENV)/.docs ## Render docs/ into site/

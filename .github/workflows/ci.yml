@@ -21,7 +21,7 @@ env:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    # The tests compare with PostgreSQL 15, which is Debian 12's. They also need an init that reaps killed processes.
+    # The tests install Debian 12's packages. They also need an init that reaps killed processes.
     container:
       image: python:3.11-bookworm
       options: --init

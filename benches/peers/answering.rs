@@ -70,7 +70,7 @@ fn converse(
     while stream.read(&mut buffer)? == TLS_REQUEST_BYTES {
         stream.write_all(b"N")?;
     }
-    let version = message(b'S', b"server_version\x0015.0\0");
+    let version = message(b'S', b"server_version\x0018.0\0");
     stream.write_all(&[message(b'R', &[0; 4]), version, message(b'Z', b"I")].concat())?;
     loop {
         let count = stream.read(&mut buffer)?;

@@ -33,8 +33,6 @@ class Application:
     debian_unpacked: list[str] = field(default_factory=list)
     # A variable that must name a file which no registry has.
     file_variable: str = ""
-    # Whether the reference server is the one that `make pgvector` installs.
-    needs_pgvector: bool = False
     environment: dict[str, str] = field(default_factory=dict)
     # The parts of a test suite. `use` runs once for each `$PART`, and prints a line for each test that passes.
     parts: list[str] = field(default_factory=list)

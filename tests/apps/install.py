@@ -9,7 +9,7 @@ import tarfile
 from pathlib import Path
 
 from tests.apps.application import Application
-from tests.sql.postgres import find_pgvector
+from tests.sql.postgres import NOT_INSTALLED, find_programs
 
 CACHE = Path(os.environ.get("APPS_CACHE") or Path(__file__).parents[2] / ".apps").resolve()
 
@@ -22,8 +22,9 @@ def install(app: Application) -> dict[str, str]:
     """Returns the environment variables under which the application's programs are found."""
     if app.file_variable and not Path(os.environ.get(app.file_variable, "")).is_file():
         raise UnavailableError(f"set {app.file_variable} to the absolute path of its file; see {app.folder}/app.toml")
-    if app.needs_pgvector and find_pgvector() is None:
-        raise UnavailableError("its reference server is missing; run `make pgvector`")
+    programs = None if app.server == "mysql" else find_programs()
+    if app.server != "mysql" and programs is None:
+        raise UnavailableError(NOT_INSTALLED)
     if app.debian:
         _install_debian(app.debian)
     home = CACHE / "installed" / app.name
@@ -44,12 +45,23 @@ def install(app: Application) -> dict[str, str]:
         if app.maven:
             _copy_jars(app.maven, home)
         stamp.write_text(repr(app.packages))
+    path = [f"{home}/venv/bin", f"{home}/node_modules/.bin", *([_clients(programs)] if programs else [])]
     return {
         "APP_HOME": str(home),
-        "PATH": os.pathsep.join([f"{home}/venv/bin", f"{home}/node_modules/.bin", os.environ["PATH"]]),
+        "PATH": os.pathsep.join([*path, os.environ["PATH"]]),
         "NODE_PATH": f"{home}/node_modules",
         "CLASSPATH": f"{home}/jars/*",
     }
+
+
+def _clients(programs: Path) -> str:
+    """A folder with PostgreSQL's clients alone. Their own also has programs such as `openssl` and `pg_config`."""
+    folder = CACHE / "clients"
+    folder.mkdir(parents=True, exist_ok=True)
+    for name in ("createdb", "dropdb", "pg_dump", "pg_dumpall", "pg_restore", "psql", "vacuumdb"):
+        (folder / name).unlink(missing_ok=True)
+        (folder / name).symlink_to(programs / name)
+    return str(folder)
 
 
 def _run(program: str, *arguments: str | Path) -> None:

@@ -15,7 +15,7 @@ PAGE = Path(__file__).parents[2] / "docs/reference/compatibility.md"
 _INTRODUCTION = """\
 # Application compatibility
 
-Each application runs unmodified, first on PostgreSQL 15 or MySQL 8.4 and then on `aurora-engine serve`. It works if its
+Each application runs unmodified, first on PostgreSQL 18 or MySQL 8.4 and then on `aurora-engine serve`. It works if its
 migrations succeed and a small real use prints the same on both. A test suite counts the tests that pass on the former.
 
 `make test-apps` generates this page, and `make test-apps ONLY=rails` runs one application. The scripts are in

@@ -78,8 +78,7 @@ def _serving_reference(app: Application) -> Iterator[str]:
         with mysql.serving_reference(USER) as url:
             yield url
         return
-    programs = postgres.find_pgvector() if app.needs_pgvector else None
-    with postgres.running_server(programs, fsync="on", max_connections="100", shared_buffers="128MB") as server:
+    with postgres.running_server(fsync="on", max_connections="100", shared_buffers="128MB") as server:
         server.create_superuser(USER)
         yield server.url("postgres", USER)
 

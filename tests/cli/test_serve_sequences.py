@@ -8,7 +8,7 @@ import pytest
 
 import aurora_engine as au
 from tests.cli.serving import ask, connect, serving
-from tests.sql.postgres import NOT_INSTALLED, find_programs
+from tests.sql.postgres import programs_or_skip
 from tests.support import PATIENCE_S, eventually
 
 SCHEMA = "CREATE SEQUENCE s; CREATE TABLE t (id serial PRIMARY KEY, n int)"
@@ -46,8 +46,7 @@ def test_a_range_is_not_returned_below_another(tmp_path):
 
 
 def test_a_replica_shows_no_reserved_value(tmp_path):
-    if (programs := find_programs()) is None:
-        pytest.skip(NOT_INSTALLED)
+    programs = programs_or_skip()
     with serving(tmp_path / "db", "--trust", "--replicas", "1", "--http-port", "0") as served:
         served.instances("writer", "replica")
         ask(served.url, f"{SCHEMA}; SELECT nextval('s'), nextval('s'); {INSERT}")

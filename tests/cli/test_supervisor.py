@@ -17,7 +17,7 @@ from aurora_engine._supervisor import supervisor
 from aurora_engine.cli import main
 from tests.cli.serving import ask, connect, get, has_exited, serving
 from tests.deadlines import command_with
-from tests.sql.postgres import NOT_INSTALLED, find_programs
+from tests.sql.postgres import programs_or_skip
 from tests.support import PATIENCE_S, QUICK, eventually, suspend
 
 ROLES = ("writer", "replica", "replica")
@@ -227,7 +227,7 @@ def test_a_member_that_cannot_start_ends_the_command(cluster_dir):
 @pytest.mark.crash
 @pytest.mark.skipif(QUICK, reason="runs in the full tier")
 def test_pgbench_loses_no_acknowledged_transaction_when_the_writer_is_killed_five_times(served, tmp_path):
-    programs = find_programs() or pytest.skip(NOT_INSTALLED)
+    programs = programs_or_skip()
     pgbench, script, clients = programs / "pgbench", tmp_path / "script.sql", 4
     script.write_text(NUMBERED_SCRIPT)
     subprocess.run([pgbench, "--initialize", "--init-steps=dtp", served.url], check=True, timeout=PATIENCE_S)

@@ -8,6 +8,7 @@ import pytest
 import sqlalchemy
 
 from tests.mysql.servers import HOST, SEED, ask, needs_mysql, refusal, running_mysql
+from tests.sql.postgres import programs_or_skip
 from tests.support import PATIENCE_S
 
 pytestmark = needs_mysql
@@ -101,7 +102,8 @@ def database(server, dialect="postgresql", script="") -> str:
 
 
 def on_postgres(server, program, name, *arguments, script=None) -> subprocess.CompletedProcess:
-    command = [program, "--dbname", f"postgresql://admin@{HOST}:{server.server.port}/{name}", *arguments]
+    url = f"postgresql://admin@{HOST}:{server.server.port}/{name}"
+    command = [programs_or_skip() / program, "--dbname", url, *arguments]
     return subprocess.run(command, input=script, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
 
 

@@ -36,9 +36,7 @@ class Running:
         """Runs one of PostgreSQL's client programs against this server."""
         names = {"PGHOST": HOST, "PGPORT": str(self.port), "PGUSER": "admin", "PGDATABASE": database}
         environment = {name: value for name, value in os.environ.items() if not name.startswith("PG")} | names
-        programs = postgres.find_programs()
-        assert programs is not None, postgres.NOT_INSTALLED
-        command = [programs / program, *map(str, arguments)]
+        command = [postgres.programs_or_skip() / program, *map(str, arguments)]
         defaults = {"env": environment, "capture_output": True, "text": True, "timeout": PATIENCE_S}
         return subprocess.run(command, check=False, **defaults | options)
 

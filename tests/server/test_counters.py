@@ -53,6 +53,19 @@ def test_pages_are_counted_for_the_database_the_table_and_the_index(tmp_path, st
         same = "pg_stat_get_db_blocks_fetched(datid) - pg_stat_get_db_blocks_hit(datid), blks_read"
         fetched, read = of_database(client, same)
         assert fetched == read == client.execute("SELECT buffers_alloc FROM pg_stat_bgwriter").fetchone()[0]
+        assert client.execute("SELECT reads, hits > 0 FROM pg_stat_io").fetchall() == [(read, True)]
+
+
+def test_the_last_scans_have_their_times(connection):
+    connection.execute("CREATE TABLE t (id int PRIMARY KEY, n int)")
+    times = """
+        SELECT last_seq_scan <= now(), t.last_idx_scan <= now(), i.last_idx_scan = t.last_idx_scan
+        FROM pg_stat_user_tables t JOIN pg_stat_user_indexes i USING (relid)"""
+    assert connection.execute(times).fetchall() == [(None, None, None)]
+    connection.execute("SELECT * FROM t WHERE id = 1")
+    assert connection.execute(times).fetchall() == [(None, True, True)]
+    connection.execute("SELECT * FROM t WHERE n = 1")
+    assert connection.execute(times).fetchall() == [(True, True, True)]
 
 
 def test_temporary_files_are_counted(connection):

@@ -6,8 +6,6 @@ import aurora_engine as au
 from tests.sql import postgres
 from tests.sql.statements import state
 
-pytestmark = pytest.mark.skipif(postgres.find_programs() is None, reason=postgres.NOT_INSTALLED)
-
 DECODED = """
     CREATE FUNCTION decoded(code int, encoding name) RETURNS text LANGUAGE plpgsql AS $$
     BEGIN RETURN convert_from(decode(to_hex(code), 'hex'), encoding); EXCEPTION WHEN others THEN RETURN sqlstate; END $$
@@ -17,8 +15,6 @@ DECODED = """
 @pytest.fixture(scope="module")
 def theirs():
     with postgres.running_server() as real, real.connect() as connection:
-        if real.version != postgres.VERSION:
-            pytest.skip(f"the encodings are those of PostgreSQL {postgres.VERSION}")
         connection.execute(DECODED)
         yield connection
 

@@ -14,7 +14,7 @@ def test_the_answers_are_those_of_postgresql(connection, path):
     session, reports = postgres.Session(connection), []
     for case in case_files.read(path).cases:
         got, message = session.ask(case.statement, case.parameters)
-        if difference := case_files.difference(case.statement, case.answer, got, message):
+        if difference := case_files.difference(case.statement, case.expected, got, message):
             reports.append(f"line {case.line}: {case.statement[:300]}\n{difference}")
     assert not reports, "\n".join(reports)
 

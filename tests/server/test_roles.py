@@ -92,11 +92,11 @@ def test_psql_lists_roles_and_privileges(shop):
     shown = shop.run("psql", "-XAt", "-c", r"\du", "-c", r"\dp s.v", "-c", r"\dn+ s")
     assert shown.stderr == ""
     assert shown.stdout.splitlines() == [
-        "admin|Superuser, Create role, Create DB|{}",
-        "ann|Create DB|{readers}",
-        "aurora_read_past|Cannot login|{}",
-        "odd one||{}",
-        "readers|Cannot login|{}",
+        "admin|Superuser, Create role, Create DB",
+        "ann|Create DB",
+        "aurora_read_past|Cannot login",
+        "odd one|",
+        "readers|Cannot login",
         "s|v|view|ann=arwdDxtm/ann",
         "readers=r/ann||",
         "s|ann|ann=UC/ann",

@@ -31,6 +31,8 @@ WORK = [
     "SELECT sold, count(*) FROM items WHERE name IN (E'a\\'b', $$x$$) AND sold IS NOT TRUE GROUP BY 1",
     "SELECT now() - interval '1 day' < date '2020-01-01' FROM items WHERE id BETWEEN -1 AND 2",
     "/* app */ UPDATE items SET price = price + -1 WHERE id <= 10",
+    "SELECT ARRAY[1, 2], ARRAY[3], ARRAY[id, 4] FROM items WHERE id IN (1, -2, 3) AND id NOT IN (5)",
+    "SELECT ARRAY[1, 2, 3], ARRAY[4], ARRAY[id, 5] FROM items WHERE id IN (1, 2) AND id NOT IN (6)",
     "BEGIN",
     "DELETE FROM items WHERE id > 2400 RETURNING id",
     "COMMIT",
@@ -77,11 +79,7 @@ def after_work(connection):
 
 
 def test_texts_calls_rows_and_columns_are_those_of_postgresql(admin):
-    if postgres.find_programs() is None:
-        pytest.skip(postgres.NOT_INSTALLED)
     with postgres.running_server(shared_preload_libraries="pg_stat_statements") as real, real.connect() as theirs:
-        if real.version != postgres.VERSION:
-            pytest.skip(f"the view to compare with is that of PostgreSQL {postgres.VERSION}")
         for statement in SETUP:
             theirs.execute(statement)
         assert after_work(admin) == after_work(theirs)
@@ -98,6 +96,17 @@ def test_times_are_those_of_the_calls(admin):
     assert total >= sum(pauses)
     assert mean == pytest.approx(total / 3)
     assert deviation == pytest.approx(statistics.pstdev([least, most, total - least - most]))
+
+
+def test_the_extremes_can_be_reset_alone(admin):
+    admin.execute("SELECT pg_sleep(0.01)")
+    [(reset,)] = admin.execute("SELECT pg_stat_statements_reset(minmax_only => true)")
+    columns = "calls, min_exec_time, max_exec_time, minmax_stats_since, stats_since < minmax_stats_since"
+    assert counted(admin, "%pg_sleep%", columns) == [(1, 0, 0, reset, True)]
+    admin.execute("SELECT pg_sleep(0.01)")
+    assert counted(admin, "%pg_sleep%", "calls, min_exec_time = max_exec_time, min_exec_time >= 10") == [
+        (2, True, True)
+    ]
 
 
 def test_plans_pages_and_temporary_files_are_measured(admin):
@@ -257,6 +266,20 @@ def test_counting_can_be_turned_off(tmp_path):
         assert [ask(served.url, count), ask(served.url, count)] == [0, 0]
     with au.open(memory=True) as db, running.serving(db, statement_stats=False) as served:
         assert [ask(served.url(), count), ask(served.url(), count)] == [0, 0]
+
+
+def test_an_update_replaces_the_views_of_version_1_10():
+    version = "SELECT extversion FROM pg_extension WHERE extname = 'pg_stat_statements'"
+    with au.open(memory=True) as db:
+        db.sql("CREATE SCHEMA ext")
+        db.sql("CREATE EXTENSION pg_stat_statements SCHEMA ext")
+        columns = db.sql("TABLE ext.pg_stat_statements").columns
+        # Release 0.3 selected every column.
+        db.sql("CREATE OR REPLACE VIEW ext.pg_stat_statements AS TABLE aurora_stat_statements")
+        assert db.sql(version).to_list() == [("1.10",)]
+        db.sql("ALTER EXTENSION pg_stat_statements UPDATE")
+        assert db.sql(version).to_list() == [("1.12",)]
+        assert db.sql("TABLE ext.pg_stat_statements").columns == columns
 
 
 def test_the_views_belong_to_the_extension():

@@ -2,11 +2,11 @@
 
 import contextlib
 import itertools
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import psycopg
-import pytest
 
 from tests.server.running import Running
 from tests.sql import postgres
@@ -34,9 +34,12 @@ class Twins:
         self.query(self._first[side], f"CREATE DATABASE {name}")
         return self._urls[side](name)
 
+    def attempt(self, program: str, url: str, *arguments, **options) -> subprocess.CompletedProcess:
+        return self._served.run(program, "--dbname", url, *arguments, **options)
+
     def run(self, program: str, url: str, *arguments, **options) -> str:
         """Returns the output of a program that succeeds without a warning."""
-        done = self._served.run(program, "--dbname", url, *arguments, **options)
+        done = self.attempt(program, url, *arguments, **options)
         assert (done.returncode, done.stderr) == (0, ""), done.stderr
         return done.stdout
 
@@ -56,9 +59,5 @@ class Twins:
 
 @contextlib.contextmanager
 def twins_of(served: Running) -> Iterator[Twins]:
-    if postgres.find_programs() is None:
-        pytest.skip(postgres.NOT_INSTALLED)
     with postgres.running_server() as real:
-        if real.version != postgres.VERSION:
-            pytest.skip(f"the output to compare with is that of PostgreSQL {postgres.VERSION}")
         yield Twins(served, real)

@@ -20,6 +20,9 @@ marker:
     =   the command tag, left out if it is SELECT with the number of rows
     !   the SQLSTATE of an error
 
+Where the manual lists a difference, the engine's answer follows that of PostgreSQL, with ``~`` before each line. A
+comment gives the reason. Recording keeps those lines, and they must differ from PostgreSQL's.
+
 ``NULL`` is a null. A value is written as a JSON string if it would otherwise be ambiguous or invisible.
 
 ``@`` gives the parameters of the next statement as a JSON array of scalars. PostgreSQL receives them as text of unknown
@@ -49,7 +52,7 @@ LINES_SHOWN_MAX = 6
 Answer = list[str]
 Parameters = Sequence[str | int | float | bool | None]
 
-_ANSWER_LINE = re.compile(r"[:|=!]( |$)")
+_ANSWER_LINE = re.compile(r"(~ )?[:|=!]( |$)")
 _TOKEN = re.compile(
     r"""
     --[^\n]* | /\*.*?\*/                                              # comments
@@ -66,6 +69,16 @@ class Case:
     statement: str
     parameters: Parameters | None = None
     answer: Answer = field(default_factory=list)
+    # The engine's answer, if it is known to differ.
+    own_answer: Answer = field(default_factory=list)
+
+    @property
+    def expected(self) -> Answer:
+        assert self.own_answer != self.answer, f"line {self.line}: the answer with ~ does not differ; remove it"
+        return self.own_answer or self.answer
+
+    def lines(self) -> list[str]:
+        return [f"{self.statement};", *self.answer, *(f"~ {line}" for line in self.own_answer)]
 
 
 @dataclass
@@ -81,7 +94,7 @@ class CaseFile:
     def write(self) -> None:
         lines = []
         for part in self.parts:
-            lines += [f"{part.statement};", *part.answer] if isinstance(part, Case) else [part]
+            lines += part.lines() if isinstance(part, Case) else [part]
         self.path.write_text("".join(f"{line}\n" for line in lines), encoding="utf-8")
 
 
@@ -101,7 +114,7 @@ def read(path: Path) -> CaseFile:
         if not unfinished and _ANSWER_LINE.match(line):
             if not parts or not isinstance(parts[-1], Case):
                 raise ValueError(f"{path}:{number}: an answer must follow its statement directly")
-            parts[-1].answer.append(line)
+            (parts[-1].own_answer if line[0] == "~" else parts[-1].answer).append(line.removeprefix("~ "))
         elif not unfinished and line.startswith("@ "):
             parameters = json.loads(line[2:])
             parts.append(line)
@@ -214,7 +227,7 @@ def check(path: Path, ask: Callable[[Case], tuple[Answer, str]]) -> str | None:
             got, message = ask(case)
         except Exception as error:  # noqa: BLE001 - reported together with the file's other differences
             got, message = [f"! {type(error).__name__}"], str(error)
-        if found := difference(case.statement, case.answer, got, message):
+        if found := difference(case.statement, case.expected, got, message):
             reports.append(
                 f"{path.name}:{case.line}: {textwrap.shorten(case.statement, 300, placeholder=' ...')}\n{found}"
             )

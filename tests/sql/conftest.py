@@ -13,8 +13,6 @@ def server() -> Iterator[postgres.Server | None]:
     if QUICK:
         yield None
         return
-    if postgres.find_programs() is None:
-        pytest.skip(postgres.NOT_INSTALLED)
     with postgres.running_server() as running:
         yield running
 

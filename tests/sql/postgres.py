@@ -4,22 +4,21 @@ import contextlib
 import os
 import pwd
 import secrets
-import shutil
 import signal
 import socket
+import stat
 import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import psycopg
+import pytest
 
 from tests.sql.case_files import Answer, Parameters, format_error, format_result
 from tests.support import PATIENCE_S, eventually
 
-# The version whose dialect the engine follows.
-VERSION = 15
-NOT_INSTALLED = "PostgreSQL is not installed; run `make postgres`"
+NOT_INSTALLED = "PostgreSQL 18 is not installed where `nobody` can run it; run `make pgvector`, or set PGVECTOR_DIR"
 
 _USER = "tester"
 _SETTINGS = {
@@ -36,18 +35,17 @@ _SETTINGS = {
 
 
 def find_programs() -> Path | None:
-    """The directory of the server's programs: Debian's for ``VERSION``, else Debian's newest, else the one on PATH."""
-    debian = {float(path.parts[-3]): path.parent for path in Path("/usr/lib/postgresql").glob("*/bin/initdb")}
-    if debian:
-        return debian.get(VERSION, debian[max(debian)])
-    on_path = shutil.which("initdb")
-    return Path(on_path).resolve().parent if on_path else None
+    """The directory of the programs of PostgreSQL 18, as ``make pgvector`` installs it."""
+    programs = Path(os.environ.get("PGVECTOR_DIR", Path(__file__).parents[2] / ".pgvector")).resolve() / "bin"
+    if not (programs / "initdb").exists():
+        return None
+    # For root, the server runs as "nobody", who may be unable to enter a folder such as /root.
+    is_reachable = os.geteuid() != 0 or all(folder.stat().st_mode & stat.S_IXOTH for folder in programs.parents)
+    return programs if is_reachable else None
 
 
-def find_pgvector() -> Path | None:
-    """The directory of the programs of a server that has pgvector, as ``make pgvector`` installs it."""
-    programs = Path(os.environ.get("PGVECTOR_DIR", Path(__file__).parents[2] / ".pgvector")) / "bin"
-    return programs if (programs / "initdb").exists() else None
+def programs_or_skip() -> Path:
+    return find_programs() or pytest.skip(NOT_INSTALLED)
 
 
 class Session:
@@ -108,29 +106,29 @@ class Server:
             return False
         return True
 
-    @property
-    def version(self) -> int:
-        with self.connect() as connection:
-            return connection.info.server_version // 10_000
-
     @contextlib.contextmanager
     def fresh_session(self) -> Iterator[Session]:
         """A session in an empty database. There can be one at a time."""
         with self.connect() as admin:
+            roles = "SELECT oid::regrole::text FROM pg_roles"
+            before = set(admin.execute(roles))
             admin.execute("CREATE DATABASE test")
             try:
                 with contextlib.closing(self.connect("test")) as connection:
                     yield Session(connection)
             finally:
                 admin.execute("DROP DATABASE test WITH (FORCE)")
+                if left := ", ".join(name for (name,) in set(admin.execute(roles)) - before):
+                    admin.execute(f"DROP OWNED BY {left}; DROP ROLE {left}")
 
 
 @contextlib.contextmanager
 def running_server(programs: Path | None = None, /, **overrides: str) -> Iterator[Server]:
-    """Starts a server in a temporary directory, and removes both afterwards. The keywords are settings."""
-    programs = programs or find_programs()
-    if programs is None:
-        raise FileNotFoundError(NOT_INSTALLED)
+    """Starts a server in a temporary directory, and removes both afterwards. The keywords are settings.
+
+    Without PostgreSQL, it skips the test.
+    """
+    programs = programs or programs_or_skip()
     with tempfile.TemporaryDirectory(prefix="aurora-postgres-") as name:
         directory = Path(name)
         # Every local user can reach the port, and a superuser can run programs.

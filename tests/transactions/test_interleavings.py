@@ -14,8 +14,6 @@ from tests.transactions.interleavings import LEVELS, TOPICS, WAITS, Sessions
 
 @pytest.fixture(scope="module")
 def theirs() -> Iterator[Sessions]:
-    if postgres.find_programs() is None:
-        pytest.skip(postgres.NOT_INSTALLED)
     with (
         postgres.running_server(**interleavings.POSTGRES_SETTINGS) as server,
         contextlib.closing(Sessions(server.connect)) as sessions,

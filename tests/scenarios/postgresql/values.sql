@@ -29,8 +29,6 @@ create table t(c "char") ;; insert into t values ('é'), ('a'), ('é'::text) ;; 
 select regexp_match('abcab', '(a|ab)(.*)\1'), regexp_match('aaaa', '(a|aa)(a*)\1'), regexp_match('abab', '^(a|ab)(b?)\1\2'), regexp_match('aaaaaa', '(a+?)(a*)\1+$'), regexp_match('xAax', '(x)(?:(a)\2)+\1', 'i'), regexp_replace('<b>x</b><b>y</b>', '<(\w+)>(.*?)</\1>', '\2', 'g')
 -- initcap finds the words of ICU
 select initcap(t collate "und-x-icu") from unnest(array['中abc', 'ไทยabc', 'あa', '3.5abc', '1,000ton', 'ǆungla', 'ßeta', 'ﬁsh', 'ΑΣ', 'o''neil x_y', 'a²b', '한abc']) t
--- Normalization leaves the characters of later Unicode versions
-select normalize(U&'e\0301\+01E030\+01E08F\0323e\0301', nfkc)::bytea, U&'\+01CCD6' is nfkd normalized, normalize(U&'\+0105D2\0307', nfc)::bytea
 -- pg_sleep_for adds its interval to the clock
 set statement_timeout = '20s' ;; select pg_sleep_for('-1 year 364 days')
 -- Equal constants do not stand for each other

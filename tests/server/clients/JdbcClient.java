@@ -97,7 +97,7 @@ public class JdbcClient {
 
     static void metaData(Connection db) throws SQLException {
         DatabaseMetaData meta = db.getMetaData();
-        expect("15 aurora public", meta.getDatabaseMajorVersion() + " " + db.getCatalog() + " " + db.getSchema());
+        expect("18 aurora public", meta.getDatabaseMajorVersion() + " " + db.getCatalog() + " " + db.getSchema());
         expect("information_schema, pg_catalog, public", meta.getSchemas(), "TABLE_SCHEM");
         expect("aurora", meta.getCatalogs(), "TABLE_CAT");
         expect("owners TABLE null, pets TABLE Animals, names VIEW null",

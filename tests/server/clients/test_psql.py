@@ -42,6 +42,21 @@ SAME = r"""
 \dy
 \dRp
 \des
+\drds
+\drg
+\dRs
+\dRp+
+\dRs+
+\dew
+\det
+\dE
+\dl
+\dm
+\dP
+\dx
+\dX
+\dO
+\dconfig search_path
 """.strip().splitlines()
 
 
@@ -53,7 +68,9 @@ def twins(served_module):
 
 @pytest.mark.parametrize("command", SAME)
 def test_a_command_prints_the_same(twins, command):
-    assert twins.psql(twins.ours, "--command", command) == twins.psql(twins.theirs, "--command", command)
+    ours, theirs = (twins.attempt("psql", url, "-Xc", command) for url in (twins.ours, twins.theirs))
+    assert "ERROR" not in theirs.stderr
+    assert (ours.returncode, ours.stdout, ours.stderr) == (theirs.returncode, theirs.stdout, theirs.stderr)
 
 
 @pytest.mark.parametrize("command", [r"\dt+", r"\di+", r"\dv+", r"\ds+", r"\l+ shop"])
@@ -64,9 +81,27 @@ def test_a_list_differs_only_in_its_sizes(twins, command):
     assert size.sub(",size,", ours) == size.sub(",size,", theirs)
 
 
+def test_every_describing_command_runs(twins):
+    kinds = "a A Ac Af Ao Ap b c config C d dp D E es et eu ew f F Fd Fp Ft g i l L m n o O p P rds rg Rp Rs"
+    kinds += " s t T u v x X y"
+    commands = [rf"\d{kind}{more}" for kind in kinds.split() for more in ("", "+")] + [r"\l+", r"\z", r"\dtS+"]
+    done = twins.attempt("psql", twins.ours, "--no-psqlrc", input="\n".join(commands))
+    assert [line for line in done.stderr.splitlines() if not line.startswith("Did not find")] == []
+
+
+@pytest.mark.parametrize(
+    "options", ["--analyze", "--analyze-in-stages", "--analyze-only --missing-stats-only --jobs=2"]
+)
+def test_vacuumdb_analyzes_every_table(twins, options):
+    url = twins.new_database("ours")
+    twins.query(url, "CREATE TABLE t AS SELECT 1 AS n")
+    twins.run("vacuumdb", url, *options.split())
+    assert twins.query(url, "SELECT tablename, attname FROM pg_stats") == [("t", "n")]
+
+
 def test_a_view_is_shown_as_in_postgresql(twins):
     ours, theirs = (twins.psql(url, "--command", r"\sv happy") for url in (twins.ours, twins.theirs))
-    assert "WHERE customer.mood <> 'sad'::mood" in ours
+    assert "WHERE mood <> 'sad'::mood" in ours
     assert ours == theirs
 
 

@@ -46,8 +46,7 @@ REFUSED = [
     "SELECT pg_switch_wal()",
     "SELECT * FROM pg_ls_waldir()",
     "SELECT xpath('/a', '<a/>')",
-    "SELECT interval 'infinity'",
-    "SELECT pg_input_is_valid('-infinity', 'interval')",
+    "CREATE TABLE endless AS SELECT interval 'infinity'",
     "SELECT icu_unicode_version()",
 ]
 

@@ -134,6 +134,11 @@ def test_a_bad_option_is_refused(db, options, state):
     assert raised.value.sqlstate == state
 
 
+@pytest.mark.parametrize("options", ["", "VERBOSE", "(VERBOSE, FORMAT json)", "ANALYZE VERBOSE", "(ANALYZE)"])
+def test_a_whole_table_is_explained_after_any_options(db, options):
+    assert "Scan" in str(db.sql(f"EXPLAIN {options} TABLE t").to_list())
+
+
 def test_settings_lists_those_for_queries_that_differ_from_their_defaults(db):
     with db.sql_session() as session:
         assert "Settings" not in text(session, "EXPLAIN (SETTINGS) SELECT 1")

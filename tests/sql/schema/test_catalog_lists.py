@@ -107,6 +107,22 @@ def test_the_key_words_are_those_of_postgresql(reference, session):  # noqa: F81
     assert rows(session, "SELECT * FROM pg_get_keywords()") == rows(reference, "SELECT * FROM pg_get_keywords()")
 
 
+def test_the_settings_are_those_of_postgresql(reference, session):  # noqa: F811
+    query = "SELECT name, category, context, vartype, unit FROM pg_settings WHERE name !~ '^aurora_'"
+    assert sorted(rows(session, query) ^ rows(reference, query), key=str) == []
+
+
+def test_the_versions_are_those_of_postgresql(reference, session):  # noqa: F811
+    query = """
+        SELECT split_part(version(), '.', 1), split_part(current_setting('server_version'), '.', 1),
+            current_setting('server_version_num')::int / 10000"""
+    assert rows(session, query) == rows(reference, query)
+    query = "SELECT name, default_version FROM pg_available_extensions WHERE name <> 'vector'"
+    # An installation can lack an extension that needs another library.
+    theirs = dict(rows(reference, query))
+    assert {name: version for name, version in rows(session, query) if theirs.get(name, version) != version} == {}
+
+
 def test_every_table_of_the_catalog_has_system_columns(reference, session):  # noqa: F811
     listed = rows(reference, SYSTEM_COLUMNS)
     assert rows(session, SYSTEM_COLUMNS) == listed

@@ -64,11 +64,7 @@ LACKING = {
 
 @pytest.fixture(scope="module")
 def reference():
-    if postgres.find_programs() is None:
-        pytest.skip(postgres.NOT_INSTALLED)
     with postgres.running_server() as real, real.connect() as connection:
-        if real.version != postgres.VERSION:
-            pytest.skip(f"the catalog is that of PostgreSQL {postgres.VERSION}")
         yield connection
 
 
@@ -88,7 +84,8 @@ def test_a_relation_is_empty_only_for_a_kind_of_object_that_is_lacking(reference
     def filled(connection):
         for statement in OBJECTS:
             connection.execute(statement)
-        relations = {row[0] for row in connection.execute(COLUMNS)}
+        # PostgreSQL cannot read this one on a machine without NUMA.
+        relations = {row[0] for row in connection.execute(COLUMNS)} - {"pg_catalog.pg_shmem_allocations_numa"}
         return {
             name.split(".")[1] for name in relations if connection.execute(f"SELECT 1 FROM {name} LIMIT 1").rowcount
         }

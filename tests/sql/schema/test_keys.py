@@ -170,7 +170,7 @@ def test_whole_rows_compare_by_the_collations_of_their_columns(db):
 def test_a_locale_of_the_operating_system_has_the_order_of_its_language(db):
     db.sql("CREATE DATABASE d TEMPLATE template0 ENCODING 'UTF8' LOCALE_PROVIDER libc LOCALE 'en_US.UTF-8'")
     db.sql("CREATE DATABASE e TEMPLATE d LC_COLLATE 'en_US.utf8'")
-    listed = "SELECT datlocprovider, datcollate, datctype, daticulocale FROM pg_database WHERE datname = 'e'"
+    listed = "SELECT datlocprovider, datcollate, datctype, datlocale FROM pg_database WHERE datname = 'e'"
     assert rows(db, listed) == [("c", "en_US.UTF-8", "en_US.UTF-8", None)]
     with db.sql_session(database="e") as session:
         session.sql("CREATE COLLATION turkish (locale = 'tr_TR.UTF-8')")
@@ -178,15 +178,13 @@ def test_a_locale_of_the_operating_system_has_the_order_of_its_language(db):
         session.sql("INSERT INTO t SELECT w, w FROM unnest('{b,ä,C}'::text[]) w")
         assert rows(session, "SELECT min(w), max(w), min(s), max(s) FROM t") == [("ä", "C", "b", "ä")]
         assert rows(session, "SELECT upper('äßi'), upper('i' COLLATE turkish)") == [("ÄßI", "İ")]
-        session.sql("RESET ALL")
-        assert rows(session, "SHOW lc_collate") == [("en_US.UTF-8",)]
     wrong = ["LOCALE 'english'", "LC_CTYPE 'xx_XX'", "LOCALE 'de_DE.ISO-8859-1'", "TEMPLATE d LOCALE 'C'"]
     assert [state(db, f"CREATE DATABASE f {options}") for options in wrong] == ["42809", "42809", "22023", "22023"]
 
 
 def test_a_database_has_a_default_collation(db):
     db.sql("CREATE DATABASE d TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'de' LOCALE 'de_DE.UTF-8'")
-    assert rows(db, "SELECT datlocprovider, daticulocale FROM pg_database WHERE datname = 'd'") == [("i", "de")]
+    assert rows(db, "SELECT datlocprovider, datlocale FROM pg_database WHERE datname = 'd'") == [("i", "de")]
     with db.sql_session(database="d") as session:
         session.sql("CREATE TABLE t (w text PRIMARY KEY)")
         session.sql("INSERT INTO t VALUES ('b'), ('ä'), ('C')")
@@ -194,7 +192,7 @@ def test_a_database_has_a_default_collation(db):
         assert rows(session, 'SELECT min(w), min(w COLLATE "C") FROM t') == [("ä", "C")]
     db.sql("DROP DATABASE d")
     db.sql("CREATE DATABASE d")
-    assert rows(db, "SELECT daticulocale FROM pg_database WHERE datname = 'd'") == [(None,)]
+    assert rows(db, "SELECT datlocale FROM pg_database WHERE datname = 'd'") == [(None,)]
 
 
 @pytest.mark.parametrize(

@@ -195,6 +195,13 @@ impl Error {
         self.0.state
     }
 
+    /// Replaces its SQLSTATE.
+    #[must_use]
+    pub fn with_state(mut self, state: SqlState) -> Error {
+        self.0.state = state;
+        self
+    }
+
     /// Whether it says that a text is no value of its type, or that data does not fit an operation. A timeout or a lack
     /// of memory is no such fault.
     pub fn is_of_input(&self) -> bool {

@@ -1,6 +1,6 @@
 //! SQL types, values, casts, and the built-in functions, operators and aggregates.
 //!
-//! The behaviour is that of PostgreSQL 15 with UTF-8 and the collation "C".
+//! The behaviour is that of PostgreSQL 18 with UTF-8 and the collation "C".
 //! What is not implemented fails with SQLSTATE 0A000.
 //!
 //! A [`Datum`] does not carry its full type. The binder knows the types: it resolves each call once

@@ -1,4 +1,4 @@
-//! The repeatable numbers that `random()` gives after `setseed`. They are those of PostgreSQL 15.
+//! The repeatable numbers that `random()` gives after `setseed`. They are those of PostgreSQL 18.
 
 use std::sync::{Mutex, PoisonError};
 

@@ -69,7 +69,7 @@ INSERT INTO link VALUES (1, 'x'), (9, NULL);
 INSERT INTO link VALUES (1, 'y');
 ! 23503
 DELETE FROM pair;
-! 23503
+! 23001
 CREATE TABLE bad (a int REFERENCES missing);
 ! 42P01
 CREATE TABLE bad (a text REFERENCES tree);
@@ -78,3 +78,15 @@ CREATE TABLE bad (a int REFERENCES tree (up));
 ! 42830
 CREATE TABLE bad (a int REFERENCES pair);
 ! 42830
+
+-- RESTRICT has a condition of its own.
+CREATE TABLE held (id int PRIMARY KEY);
+= CREATE TABLE
+CREATE TABLE holder (id int REFERENCES held ON DELETE RESTRICT);
+= CREATE TABLE
+WITH one AS (INSERT INTO held VALUES (1)) INSERT INTO holder VALUES (1);
+= INSERT 0 1
+DO $$ BEGIN DELETE FROM held; EXCEPTION WHEN restrict_violation THEN NULL; END $$;
+= DO
+UPDATE held SET id = 2;
+! 23503

@@ -139,7 +139,7 @@ INSERT INTO strict VALUES (2);
 UPDATE slots SET id = 3 WHERE id = 1;
 ! 23503
 UPDATE slots SET id = 3 WHERE id = 2;
-! 23503
+! 23001
 UPDATE slots SET id = id, n = 3 - n;
 = UPDATE 2
 UPDATE slots SET n = 1;

@@ -64,7 +64,8 @@ SELECT date '2024-01-02' + '1';
 SELECT date '2024-01-02' + 2147483647;
 ! 22008
 SELECT timestamp 'infinity' - timestamp '2024-01-02';
-! 22008
+: ?column? interval
+| infinity
 SELECT timestamp '2024-01-02' + interval '300000 years';
 ! 22008
 SELECT (date '2024-01-01', date '2024-02-01') OVERLAPS (date '2024-01-31', interval '1 day'), (time '1:00', time '2:00') OVERLAPS (time '2:00', time '3:00');

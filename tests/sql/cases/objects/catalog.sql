@@ -64,13 +64,18 @@ SELECT attname, atttypid::regtype, attidentity FROM pg_attribute WHERE attrelid 
 SELECT conname, contype, conrelid::regclass, confrelid::regclass, conindid::regclass, conkey, confkey, confupdtype, confdeltype, condeferrable, condeferred,
   pg_get_constraintdef(oid), pg_get_constraintdef(oid, true) FROM pg_constraint WHERE connamespace IN ('public'::regnamespace, 's'::regnamespace) ORDER BY 1;
 : conname name | contype "char" | conrelid regclass | confrelid regclass | conindid regclass | conkey smallint[] | confkey smallint[] | confupdtype "char" | confdeltype "char" | condeferrable boolean | condeferred boolean | pg_get_constraintdef text | pg_get_constraintdef text
+| kids_Name_not_null | n | kids | - | - | {2} | NULL | " " | " " | f | f | NOT NULL "Name" | NOT NULL "Name"
 | kids_a_age_key | u | kids | - | kids_a_age_key | {11,3} | NULL | " " | " " | t | f | UNIQUE (a, age) DEFERRABLE | UNIQUE (a, age) DEFERRABLE
 | kids_age_check | c | kids | - | - | {3} | NULL | " " | " " | f | f | CHECK ((age > 0)) | CHECK (age > 0)
 | kids_code_fkey | f | kids | s.parents | s.parents_code_key | {13} | {3} | c | n | f | f | FOREIGN KEY (code) REFERENCES s.parents(code) ON UPDATE CASCADE ON DELETE SET NULL | FOREIGN KEY (code) REFERENCES s.parents(code) ON UPDATE CASCADE ON DELETE SET NULL
+| kids_id_not_null | n | kids | - | - | {1} | NULL | " " | " " | f | f | NOT NULL id | NOT NULL id
 | kids_pkey | p | kids | - | kids_pkey | {1} | NULL | " " | " " | f | f | PRIMARY KEY (id) | PRIMARY KEY (id)
 | of_parent | f | kids | s.parents | s.parents_pkey | {12,11} | {2,1} | a | a | t | t | FOREIGN KEY (b, a) REFERENCES s.parents(b, a) DEFERRABLE INITIALLY DEFERRED | FOREIGN KEY (b, a) REFERENCES s.parents(b, a) DEFERRABLE INITIALLY DEFERRED
+| parents_a_not_null | n | s.parents | - | - | {1} | NULL | " " | " " | f | f | NOT NULL a | NOT NULL a
+| parents_b_not_null | n | s.parents | - | - | {2} | NULL | " " | " " | f | f | NOT NULL b | NOT NULL b
 | parents_code_key | u | s.parents | - | s.parents_code_key | {3} | NULL | " " | " " | f | f | UNIQUE (code) | UNIQUE (code)
 | parents_pkey | p | s.parents | - | s.parents_pkey | {2,1} | NULL | " " | " " | f | f | PRIMARY KEY (b, a) | PRIMARY KEY (b, a)
+| plain_id_not_null | n | plain | - | - | {1} | NULL | " " | " " | f | f | NOT NULL id | NOT NULL id
 SELECT indexrelid::regclass::text, indisunique, indisprimary, indimmediate, indnatts, indkey[0], array_to_string(indoption, ' '), pg_get_expr(indpred, indrelid),
   pg_get_indexdef(indexrelid), pg_get_indexdef(indexrelid, 1, true) FROM pg_index WHERE indrelid = 'kids'::regclass ORDER BY 1;
 : indexrelid text | indisunique boolean | indisprimary boolean | indimmediate boolean | indnatts smallint | indkey smallint | array_to_string text | pg_get_expr text | pg_get_indexdef text | pg_get_indexdef text
@@ -123,7 +128,7 @@ SELECT 'pg_class'::regclass::oid, 1259::regclass, 'S.Parents'::regclass, '"kids"
 SELECT 'missing'::regclass;
 ! 42P01
 SELECT 'nowhere.t'::regclass;
-! 3F000
+! 42P01
 SELECT 'a b'::regclass;
 ! 42602
 SELECT 'int'::regtype, 'varchar(3)[]'::regtype, 'mood'::regtype, 'timestamptz'::regtype::oid, 25::regtype, to_regtype('missing'), to_regtype('bpchar');
@@ -196,20 +201,23 @@ SELECT constraint_name, column_name, ordinal_position, position_in_unique_constr
 | of_parent | a | 2 | 2
 SELECT constraint_name, table_name, column_name FROM information_schema.constraint_column_usage WHERE constraint_schema = 'public' ORDER BY 1, 3;
 : constraint_name name | table_name name | column_name name
+| kids_Name_not_null | kids | Name
 | kids_a_age_key | kids | Years
 | kids_a_age_key | kids | a
 | kids_age_check | kids | Years
 | kids_code_fkey | parents | code
+| kids_id_not_null | kids | id
 | kids_pkey | kids | id
 | of_parent | parents | a
 | of_parent | parents | b
+| plain_id_not_null | plain | id
 SELECT constraint_name, unique_constraint_schema, unique_constraint_name, match_option, update_rule, delete_rule FROM information_schema.referential_constraints ORDER BY 1;
 : constraint_name name | unique_constraint_schema name | unique_constraint_name name | match_option character varying | update_rule character varying | delete_rule character varying
 | kids_code_fkey | s | parents_code_key | NONE | CASCADE | SET NULL
 | of_parent | s | parents_pkey | NONE | NO ACTION | NO ACTION
 SELECT check_clause FROM information_schema.check_constraints WHERE constraint_name = 'kids_age_check';
 : check_clause character varying
-| (("Years" > 0))
+| ("Years" > 0)
 SELECT schema_name FROM information_schema.schemata WHERE schema_name <> 'pg_toast' ORDER BY 1;
 : schema_name name
 | information_schema

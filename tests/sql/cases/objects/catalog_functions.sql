@@ -40,8 +40,10 @@ SELECT * FROM information_schema._pg_expandarray('[3:4]={sad,glad}'::mood[]);
 | glad | 2
 SELECT * FROM information_schema._pg_expandarray(ARRAY[[1.5, 2], [3, 4]]) WITH ORDINALITY;
 : x numeric | n integer | ordinality bigint
-| NULL | 1 | 1
-| NULL | 2 | 2
+| 1.5 | 1 | 1
+| 2 | 2 | 2
+| 3 | 3 | 3
+| 4 | 4 | 4
 SELECT (e).x, (e).n FROM (SELECT information_schema._pg_expandarray('{a,b}'::varchar[]) AS e) s;
 : x character varying | n integer
 | a | 1
@@ -113,7 +115,7 @@ SELECT attrelid::regclass, attname, format_type(atttypid, atttypmod) FROM pg_att
 | named | name | information_schema.sql_identifier
 SELECT pg_get_viewdef('named');
 : pg_get_viewdef text
-| " SELECT answers.answer,\n    ((answers.n)::text)::information_schema.sql_identifier AS name\n   FROM answers;"
+| " SELECT answer,\n    ((n)::text)::information_schema.sql_identifier AS name\n   FROM answers;"
 SELECT column_name, data_type, domain_schema, domain_name FROM information_schema.columns WHERE table_name = 'copied' ORDER BY 1;
 : column_name name | data_type character varying | domain_schema name | domain_name name
 | answer | character varying | information_schema | yes_or_no
@@ -191,7 +193,7 @@ SELECT * FROM pg_extension_update_paths('nothing');
 SELECT * FROM pg_timezone_names() WHERE name = 'UTC';
 : name text | abbrev text | utc_offset interval | is_dst boolean
 | UTC | UTC | 00:00:00 | f
-SELECT * FROM pg_timezone_abbrevs() WHERE abbrev = 'CEST';
+SELECT * FROM pg_timezone_abbrevs_abbrevs() WHERE abbrev = 'CEST';
 : abbrev text | utc_offset interval | is_dst boolean
 | CEST | 02:00:00 | t
 PREPARE p (int) AS SELECT $1;
@@ -221,10 +223,10 @@ SELECT archived_count, failed_count, stats_reset IS NULL FROM pg_stat_get_archiv
 : archived_count bigint | failed_count bigint | ?column? boolean
 | 0 | 0 | f
 SELECT * FROM pg_stat_get_subscription(NULL);
-: subid oid | relid oid | pid integer | received_lsn pg_lsn | last_msg_send_time timestamp with time zone | last_msg_receipt_time timestamp with time zone | latest_end_lsn pg_lsn | latest_end_time timestamp with time zone
+: subid oid | relid oid | pid integer | leader_pid integer | received_lsn pg_lsn | last_msg_send_time timestamp with time zone | last_msg_receipt_time timestamp with time zone | latest_end_lsn pg_lsn | latest_end_time timestamp with time zone | worker_type text
 SELECT pg_control_version, catalog_version_no, system_identifier > 0 FROM pg_control_system();
 : pg_control_version integer | catalog_version_no integer | ?column? boolean
-| 1300 | 202209061 | t
+| 1800 | 202506291 | t
 SELECT * FROM pg_sequence_parameters('s'::regclass);
 : start_value bigint | minimum_value bigint | maximum_value bigint | increment bigint | cycle_option boolean | cache_size bigint | data_type oid
 | 5 | 1 | 2147483647 | 2 | f | 3 | 23

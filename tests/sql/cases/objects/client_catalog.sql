@@ -92,7 +92,7 @@ SELECT pg_function_is_visible(1), pg_get_function_result(1), pg_get_triggerdef(1
 SELECT kind, acldefault(kind::"char", 4000000)::text FROM unnest(string_to_array('c r s d f l L n p t F S T', ' ')) kind;
 : kind text | acldefault text
 | c | {}
-| r | {4000000=arwdDxt/4000000}
+| r | {4000000=arwdDxtm/4000000}
 | s | {4000000=rwU/4000000}
 | d | {=Tc/4000000,4000000=CTc/4000000}
 | f | {=X/4000000,4000000=X/4000000}
@@ -164,6 +164,8 @@ SELECT classid::regclass::text, refclassid::regclass::text, refobjsubid, deptype
   AND (classid::regclass::text, refobjsubid, deptype::text) NOT IN (('pg_class', 0, 'i'), ('pg_rewrite', 0, 'n'), ('pg_constraint', 3, 'n'));
 : classid text | refclassid text | refobjsubid integer | deptype "char"
 | pg_constraint | pg_class | 3 | a
+| pg_constraint | pg_class | 2 | a
+| pg_constraint | pg_class | 1 | a
 | pg_constraint | pg_class | 1 | a
 | pg_constraint | pg_class | 2 | a
 | pg_attrdef | pg_class | 0 | n
@@ -186,12 +188,12 @@ SELECT relname, relnatts FROM pg_class WHERE relnamespace = 'pg_catalog'::regnam
 | pg_type | 32
 | pg_foreign_table | 3
 | pg_settings | 17
-| pg_subscription | 14
-| pg_attribute | 26
+| pg_subscription | 18
+| pg_attribute | 25
 | pg_proc | 30
-| pg_class | 33
+| pg_class | 34
 | pg_attrdef | 4
-| pg_constraint | 26
+| pg_constraint | 28
 | pg_inherits | 4
 | pg_index | 21
 | pg_operator | 15
@@ -212,7 +214,7 @@ SELECT relname, relnatts FROM pg_class WHERE relnamespace = 'pg_catalog'::regnam
 | pg_namespace | 4
 | pg_conversion | 8
 | pg_depend | 7
-| pg_database | 16
+| pg_database | 18
 | pg_tablespace | 5
 | pg_ts_config | 5
 | pg_ts_dict | 6
@@ -224,12 +226,12 @@ SELECT relname, relnatts FROM pg_class WHERE relnamespace = 'pg_catalog'::regnam
 | pg_policy | 8
 | pg_default_acl | 5
 | pg_init_privs | 5
-| pg_collation | 11
+| pg_collation | 12
 | pg_partitioned_table | 8
 | pg_range | 7
 | pg_transform | 5
 | pg_sequence | 8
-| pg_publication | 9
+| pg_publication | 10
 | pg_publication_namespace | 3
 | pg_publication_rel | 5
 | pg_tables | 8

@@ -75,12 +75,12 @@ SELECT ext.uuid_nil(), 'a=>1'::ext.hstore OPERATOR(ext.->) 'a', public.gen_rando
 SELECT name, default_version, installed_version FROM pg_available_extensions WHERE name IN ('hstore', 'citext');
 : name name | default_version text | installed_version text
 | hstore | 1.8 | 1.8
-| citext | 1.6 | NULL
+| citext | 1.8 | NULL
 SELECT * FROM pg_available_extension_versions WHERE installed;
 : name name | version text | installed boolean | superuser boolean | trusted boolean | relocatable boolean | schema name | requires name[] | comment text
 | uuid-ossp | 1.1 | t | t | t | t | NULL | NULL | generate universally unique identifiers (UUIDs)
 | hstore | 1.8 | t | t | t | t | NULL | NULL | data type for storing sets of (key, value) pairs
-| pgcrypto | 1.3 | t | t | t | t | NULL | NULL | cryptographic functions
+| pgcrypto | 1.4 | t | t | t | t | NULL | NULL | cryptographic functions
 | plpgsql | 1.0 | t | t | t | f | pg_catalog | NULL | PL/pgSQL procedural language
 SELECT typname, typnamespace::regnamespace, format_type(oid, NULL) FROM pg_type WHERE typname IN ('hstore', '_hstore');
 : typname name | typnamespace regnamespace | format_type text

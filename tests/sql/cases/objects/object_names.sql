@@ -78,6 +78,7 @@ SELECT pg_describe_object(classid, objid, objsubid), pg_describe_object(refclass
   WHERE refobjid = 'pets'::regclass AND refclassid = 'pg_class'::regclass AND classid <> refclassid;
 : pg_describe_object text | pg_describe_object text | deptype "char" | type text | schema text | name text | identity text
 | type pets | table pets | i | type | public | pets | public.pets
+| constraint pets_id_not_null on table pets | column id of table pets | a | table constraint | public | NULL | pets_id_not_null on public.pets
 | constraint pets_pkey on table pets | column id of table pets | a | table constraint | public | NULL | pets_pkey on public.pets
 | default value for column name of table pets | column name of table pets | a | default value | NULL | NULL | for public.pets.name
 | rule _RETURN on view names | column name of table pets | n | rule | NULL | NULL | "\"_RETURN\" on public.names"

@@ -350,10 +350,10 @@ SELECT conname, pg_get_constraintdef(oid), pg_get_expr(conbin, conrelid, true) F
 | c99 | CHECK ((((day, (day + 1)) OVERLAPS (day, day)) AND isfinite(day) AND (make_interval(days => id) > span))) NOT VALID | ((day, (day + 1)) OVERLAPS (day, day)) AND isfinite(day) AND make_interval(days => id) > span
 SELECT check_clause FROM information_schema.check_constraints WHERE constraint_name IN ('c01', 'c31', 'c47', 'positive_check') ORDER BY constraint_name;
 : check_clause character varying
-| ((id > 0)) NOT VALID
-| ((((v)::text <> ALL ((ARRAY['a'::character varying, 'b'::character varying])::text[])) OR (v IS NULL))) NOT VALID
-| ((NOT f)) NOT VALID
-| ((VALUE > 0))
+| (id > 0)
+| (((v)::text <> ALL ((ARRAY['a'::character varying, 'b'::character varying])::text[])) OR (v IS NULL))
+| (NOT f)
+| (VALUE > 0)
 -- Indexes.
 CREATE INDEX i01 ON t (lower(v));
 = CREATE INDEX

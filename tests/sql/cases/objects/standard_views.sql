@@ -13,10 +13,10 @@ SELECT constraint_type, nulls_distinct, check_clause FROM information_schema.tab
 | UNIQUE | NO | NULL
 | UNIQUE | YES | NULL
 SELECT check_clause FROM information_schema.check_constraints
-  WHERE constraint_name = 'public'::regnamespace::oid || '_' || 'stays'::regclass::oid || '_2_not_null';
+  WHERE constraint_name = 'stays_room_not_null';
 : check_clause character varying
 | room IS NOT NULL
-SELECT check_clause FROM information_schema.check_constraints WHERE constraint_name LIKE 'public'::regnamespace::oid || '\_%';
+SELECT check_clause FROM information_schema.check_constraints WHERE constraint_name LIKE 'stays%not_null';
 : check_clause character varying
 | id IS NOT NULL
 | room IS NOT NULL

@@ -12,8 +12,10 @@ GRANT SELECT, UPDATE ON owners TO PUBLIC;
 -- Operators, casts and aggregates.
 SELECT conname, conpfeqop, conppeqop, conffeqop::regoperator[] FROM pg_constraint WHERE connamespace = 'public'::regnamespace;
 : conname name | conpfeqop oid[] | conppeqop oid[] | conffeqop regoperator[]
+| owners_id_not_null | NULL | NULL | NULL
 | owners_pkey | NULL | NULL | NULL
 | owners_code_key | NULL | NULL | NULL
+| pets_id_not_null | NULL | NULL | NULL
 | pets_owner_fkey | {416} | {410} | {"=(integer,integer)"}
 | pets_code_fkey | {98} | {98} | {"=(text,text)"}
 SELECT oprname, oprkind, oprresult::regtype, oprcom::regoperator, oprnegate::regoperator FROM pg_operator
@@ -157,6 +159,7 @@ SELECT grantor = relowner, grantee = 0, privilege_type, is_grantable FROM pg_cla
 | t | f | TRUNCATE | f
 | t | f | REFERENCES | f
 | t | f | TRIGGER | f
+| t | f | MAINTAIN | f
 | t | t | SELECT | f
 | t | t | UPDATE | f
 

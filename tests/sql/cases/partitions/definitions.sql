@@ -165,9 +165,13 @@ SELECT inhrelid::regclass::text, inhparent::regclass::text FROM pg_inherits;
 | grid2_size_idx | by_size
 | grid0_size_idx | by_size
 SELECT conname, conislocal, coninhcount, conparentid <> 0 FROM pg_constraint WHERE conrelid = 'grid1'::regclass;
-: conname name | conislocal boolean | coninhcount integer | ?column? boolean
-| positive | f | 1 | f
+: conname name | conislocal boolean | coninhcount smallint | ?column? boolean
 | grid1_pkey | f | 1 | t
+| grid_across_not_null | f | 1 | f
+| grid_n_not_null | f | 1 | f
+| grid_size_not_null | f | 1 | f
+| grid_y_not_null | f | 1 | f
+| positive | f | 1 | f
 SELECT relid::text, parentrelid::text, isleaf, level FROM pg_partition_tree('by_size');
 : relid text | parentrelid text | isleaf boolean | level integer
 | by_size | NULL | f | 0

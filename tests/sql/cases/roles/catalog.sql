@@ -37,7 +37,7 @@ SELECT relname, pg_get_userbyid(relowner), relacl::text FROM pg_class WHERE reln
 | plain | c_ann | NULL
 | t_id_seq | c_ann | {c_ann=rwU/c_ann,"\"c bob\"=w/c_ann"}
 | v | c_ann | {}
-| t | c_ann | {c_ann=arwdDxt/c_ann,"\"c bob\"=arw*/c_ann","=w/\"c bob\""}
+| t | c_ann | {c_ann=arwdDxtm/c_ann,"\"c bob\"=arw*/c_ann","=w/\"c bob\""}
 SELECT pg_get_userbyid(nspowner), nspacl::text, acldefault('n', nspowner)::text FROM pg_namespace WHERE nspname = 's';
 : pg_get_userbyid name | nspacl text | acldefault text
 | c_ann | {c_ann=UC/c_ann,=U/c_ann} | {c_ann=UC/c_ann}
@@ -61,9 +61,9 @@ ALTER TABLE s.t OWNER TO "c bob";
 = ALTER TABLE
 SELECT relname, pg_get_userbyid(relowner), relacl::text FROM pg_class WHERE relname IN ('t', 't_pkey', 't_id_seq');
 : relname name | pg_get_userbyid name | relacl text
-| t | c bob | {"\"c bob\"=arw*dDxt/\"c bob\"","=w/\"c bob\""}
-| t_pkey | c bob | NULL
 | t_id_seq | c bob | {"\"c bob\"=rwU/\"c bob\""}
+| t | c bob | {"\"c bob\"=arw*dDxtm/\"c bob\"","=w/\"c bob\""}
+| t_pkey | c bob | NULL
 SELECT sequenceowner, last_value FROM pg_sequences;
 : sequenceowner name | last_value bigint
 | c bob | 1

@@ -70,7 +70,7 @@ ALTER DEFAULT PRIVILEGES IN SCHEMA nowhere GRANT SELECT ON TABLES TO f_reader;
 ! 3F000
 SELECT pg_get_userbyid(defaclrole), defaclnamespace <> 0, defaclobjtype, defaclacl::text FROM pg_default_acl;
 : pg_get_userbyid name | ?column? boolean | defaclobjtype "char" | defaclacl text
-| f_owner | f | r | {f_owner=arwdDxt/f_owner,f_reader=r/f_owner}
+| f_owner | f | r | {f_owner=arwdDxtm/f_owner,f_reader=r/f_owner}
 | f_owner | t | r | {f_reader=a*/f_owner}
 | f_owner | t | S | {f_reader=U/f_owner}
 | f_owner | f | f | {f_owner=X/f_owner}
@@ -88,8 +88,8 @@ SELECT relname, pg_get_userbyid(relowner), relacl::text FROM pg_class WHERE reln
 | early | f_owner | NULL
 | late_id_seq | f_owner | {f_owner=rwU/f_owner,f_reader=U/f_owner}
 | late_other_seq | f_owner | {f_owner=rwU/f_owner,f_reader=U/f_owner}
-| late | f_owner | {f_owner=arwdDxt/f_owner,f_reader=a*r/f_owner}
-| v | f_owner | {f_owner=arwdDxt/f_owner,f_reader=a*r/f_owner}
+| late | f_owner | {f_owner=arwdDxtm/f_owner,f_reader=a*r/f_owner}
+| v | f_owner | {f_owner=arwdDxtm/f_owner,f_reader=a*r/f_owner}
 | s | f_owner | {f_owner=rwU/f_owner,f_reader=U/f_owner}
 GRANT ALL ON SCHEMA app TO f_reader;
 = GRANT
@@ -144,8 +144,8 @@ SELECT relname, pg_get_userbyid(relowner), relacl::text FROM pg_class WHERE reln
 | early | f_heir | NULL
 | late_id_seq | f_heir | {f_heir=rwU/f_heir}
 | late_other_seq | f_heir | {f_heir=rwU/f_heir}
-| late | f_heir | {f_heir=arwdDxt/f_heir}
-| v | f_heir | {f_heir=arwdDxt/f_heir}
+| late | f_heir | {f_heir=arwdDxtm/f_heir}
+| v | f_heir | {f_heir=arwdDxtm/f_heir}
 | s | f_heir | {f_heir=rwU/f_heir}
 DROP ROLE f_owner;
 ! 2BP01

@@ -5,6 +5,8 @@ CREATE ROLE by_lead CREATEROLE;
 = CREATE ROLE
 CREATE ROLE by_member;
 = CREATE ROLE
+GRANT by_group TO by_lead WITH ADMIN OPTION;
+= GRANT ROLE
 GRANT by_group TO by_member WITH ADMIN OPTION GRANTED BY by_lead;
 = GRANT ROLE
 SELECT grantor::regrole::text, admin_option FROM pg_auth_members WHERE member = 'by_member'::regrole;

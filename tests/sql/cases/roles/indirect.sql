@@ -49,17 +49,20 @@ CREATE FUNCTION peek() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM FROM a
 CREATE CONSTRAINT TRIGGER peek AFTER INSERT ON queue INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION peek();
 = CREATE TRIGGER
 SELECT enlist();
-! 42501
+: enlist integer
+| 1
 CREATE TABLE enlisted AS SELECT enlist();
-! 42501
+= SELECT 1
 CREATE MATERIALIZED VIEW report AS SELECT enlist() WITH NO DATA;
 = CREATE MATERIALIZED VIEW
 RESET ROLE;
 = RESET
 BEGIN;
 = BEGIN
+-- The engine keeps the search path, so the function finds its table and fails at the deferred trigger.
 REFRESH MATERIALIZED VIEW report;
-! 42501
+! 42P01
+~ ! 42501
 COMMIT;
 = ROLLBACK
 DROP OWNED BY i_ann;

@@ -206,7 +206,11 @@ SET SESSION AUTHORIZATION r_ann;
 DROP DATABASE r_db;
 = DROP DATABASE
 
--- CREATEROLE manages all roles but superusers.
+-- CREATEROLE manages the roles for which it has the admin option, but no superusers.
+SET SESSION AUTHORIZATION DEFAULT;
+= SET
+GRANT r_staff TO r_boss WITH ADMIN OPTION;
+= GRANT ROLE
 SET SESSION AUTHORIZATION r_boss;
 = SET
 CREATE ROLE r_new LOGIN IN ROLE r_staff;

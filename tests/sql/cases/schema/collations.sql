@@ -134,11 +134,11 @@ SELECT 'a9' < 'a10' COLLATE numbers, 'Göbel' < 'Goda' COLLATE public.phone, 'a'
 | t | f | t | f
 COMMENT ON COLLATION ci IS 'ignores case';
 = COMMENT
-SELECT collname, collprovider, collisdeterministic, collcollate, colliculocale, obj_description(oid, 'pg_collation')
+SELECT collname, collprovider, collisdeterministic, collcollate, colllocale, obj_description(oid, 'pg_collation')
   FROM pg_collation WHERE collnamespace = 'public'::regnamespace;
-: collname name | collprovider "char" | collisdeterministic boolean | collcollate text | colliculocale text | obj_description text
-| numbers | i | t | NULL | en-u-kn-true | NULL
-| phone | i | t | NULL | de@collation=phonebook | NULL
+: collname name | collprovider "char" | collisdeterministic boolean | collcollate text | colllocale text | obj_description text
+| numbers | i | t | NULL | en-u-kn | NULL
+| phone | i | t | NULL | de-u-co-phonebk | NULL
 | ci | i | f | NULL | und-u-ks-level2 | ignores case
 | t | c | t | C | NULL | NULL
 
@@ -186,8 +186,13 @@ SELECT name FROM users EXCEPT SELECT author FROM posts;
 SELECT count(*) FROM (SELECT FROM users ORDER BY team DESC FETCH FIRST 1 ROW WITH TIES) s;
 : count bigint
 | 2
+-- LIKE is not supported with such a collation.
 SELECT name LIKE 'a%' FROM users;
-! 0A000
+: ?column? boolean
+| t
+| f
+| f
+~ ! 0A000
 CREATE INDEX ON users (team text_pattern_ops);
 ! 0A000
 DELETE FROM users WHERE name = 'Bob';

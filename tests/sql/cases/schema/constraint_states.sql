@@ -30,6 +30,7 @@ ALTER TABLE c ALTER n TYPE bigint;
 SELECT conname, convalidated, connoinherit, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'c'::regclass;
 : conname name | convalidated boolean | connoinherit boolean | pg_get_constraintdef text
 | fk | f | t | FOREIGN KEY (p) REFERENCES p(id) NOT VALID
+| c_id_not_null | t | f | NOT NULL id
 | c_pkey | t | t | PRIMARY KEY (id)
 | positive | f | t | CHECK ((n > 0)) NO INHERIT NOT VALID
 ALTER TABLE c VALIDATE CONSTRAINT fk;
@@ -126,10 +127,11 @@ COMMENT ON CONSTRAINT fk ON c IS 'key';
 = COMMENT
 SELECT conname, convalidated, obj_description(oid, 'pg_constraint') FROM pg_constraint WHERE conrelid = 'c'::regclass;
 : conname name | convalidated boolean | obj_description text
+| c_id_not_null | t | NULL
 | c_pkey | t | NULL
+| fk | t | key
 | positive | t | NULL
 | small | t | NULL
-| fk | t | key
 BEGIN;
 = BEGIN
 SET CONSTRAINTS public.fk DEFERRED;
@@ -239,6 +241,7 @@ INSERT INTO to_u VALUES (3);
 ! 23503
 SELECT conname, conindid::regclass, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'u'::regclass;
 : conname name | conindid regclass | pg_get_constraintdef text
+| u_a_not_null | - | NOT NULL a
 | u_pkey | u_pkey | PRIMARY KEY (a)
 | ub | ub | UNIQUE (b) DEFERRABLE
 

@@ -53,6 +53,12 @@ SELECT pg_get_indexdef(indexrelid), obj_description(indexrelid, 'pg_class') FROM
 | CREATE INDEX whole_expr_idx ON public.whole USING btree (((id + 1)) DESC) WITH (fillfactor='50') WHERE (n > 0) | index
 SELECT conname, contype FROM pg_constraint WHERE conrelid IN ('bare'::regclass, 'whole'::regclass);
 : conname name | contype "char"
+| source_id_not_null | n
+| source_n_not_null | n
+| source_name_not_null | n
+| source_id_not_null | n
+| source_n_not_null | n
+| source_name_not_null | n
 | source_id_check | c
 | whole_pkey | p
 | whole_name_key | u

@@ -36,6 +36,7 @@ SELECT n, i, count(*) FROM p GROUP BY n ORDER BY n;
 | NaN | NULL | 1
 SELECT conname, contype, conkey, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'p'::regclass;
 : conname name | contype "char" | conkey smallint[] | pg_get_constraintdef text
+| p_n_not_null | n | {1} | NOT NULL n
 | p_pkey | p | {1} | PRIMARY KEY (n)
 | p_j_key | u | {2} | UNIQUE (j)
 | p_a_key | u | {3} | UNIQUE (a)
@@ -214,6 +215,7 @@ SELECT pg_get_indexdef(indexrelid), pg_get_indexdef(indexrelid, 2, true), indkey
 | CREATE INDEX o_a_a1_d_idx ON public.o USING btree (a, a, d) | a | 1 1 4 | 3 | 3 | btree
 SELECT conkey, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'o'::regclass;
 : conkey smallint[] | pg_get_constraintdef text
+| {1} | NOT NULL a
 | {1} | PRIMARY KEY (a) INCLUDE (b)
 | {4} | UNIQUE (d) INCLUDE (c)
 ALTER TABLE o DROP c;

@@ -31,6 +31,7 @@ ALTER TABLE people DROP CONSTRAINT people_pkey;
 = ALTER TABLE
 SELECT conname, convalidated FROM pg_constraint WHERE conrelid = 'people'::regclass;
 : conname name | convalidated boolean
+| people_id_not_null | t
 | people_born_check | t
 | adult | f
 | fresh | t

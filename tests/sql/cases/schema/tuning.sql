@@ -37,10 +37,10 @@ SELECT relname, relpersistence, relreplident, reloptions FROM pg_class WHERE rel
 | t_pkey | p | n | NULL
 | s | p | n | NULL
 SELECT attname, attstattarget, attstorage, attcompression, attoptions FROM pg_attribute WHERE attrelid IN ('t'::regclass, 'i'::regclass) AND attnum > 0;
-: attname name | attstattarget integer | attstorage "char" | attcompression "char" | attoptions text[]
-| id | -1 | p | "" | NULL
+: attname name | attstattarget smallint | attstorage "char" | attcompression "char" | attoptions text[]
+| id | NULL | p | "" | NULL
 | a | 500 | e | p | NULL
-| b | -1 | p | "" | {n_distinct=-0.5}
+| b | NULL | p | "" | {n_distinct=-0.5}
 | expr | 7 | p | "" | NULL
 SELECT pg_get_indexdef(indexrelid), indisclustered, indisreplident FROM pg_index WHERE indrelid = 't'::regclass;
 : pg_get_indexdef text | indisclustered boolean | indisreplident boolean
@@ -131,8 +131,8 @@ ALTER STATISTICS couple OWNER TO CURRENT_USER;
 ALTER TABLE t RENAME a TO c;
 = ALTER TABLE
 SELECT stxname, stxrelid::regclass, stxstattarget, stxkeys, stxkind, pg_get_statisticsobjdef(oid), pg_get_statisticsobjdef_columns(oid) FROM pg_statistic_ext;
-: stxname name | stxrelid regclass | stxstattarget integer | stxkeys int2vector | stxkind "char"[] | pg_get_statisticsobjdef text | pg_get_statisticsobjdef_columns text
-| computed | t | -1 | 1 | {d,f,m,e} | CREATE STATISTICS public.computed ON id, lower(c), (id + 1) FROM t | id, lower(c), (id + 1)
+: stxname name | stxrelid regclass | stxstattarget smallint | stxkeys int2vector | stxkind "char"[] | pg_get_statisticsobjdef text | pg_get_statisticsobjdef_columns text
+| computed | t | NULL | 1 | {d,f,m,e} | CREATE STATISTICS public.computed ON id, lower(c), (id + 1) FROM t | id, lower(c), (id + 1)
 | couple | t | 50 | 2 3 | {d,m} | CREATE STATISTICS public.couple (ndistinct, mcv) ON c, b FROM t | c, b
 ALTER TABLE t DROP b;
 = ALTER TABLE

@@ -143,7 +143,7 @@ RESET default_text_search_config;
 
 SELECT to_tsquery('logs'), count(*), (SELECT count(*) FROM pg_ts_config_map), (SELECT count(*) FROM pg_ts_dict) FROM pg_ts_config;
 : to_tsquery tsquery | count bigint | count bigint | count bigint
-| 'log' | 29 | 551 | 29
+| 'log' | 30 | 570 | 30
 
 CREATE EXTENSION pg_trgm;
 = CREATE EXTENSION

@@ -104,6 +104,7 @@ SELECT * FROM t;
 | 2 | -5
 SELECT conname, contype, condeferrable, condeferred, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 't'::regclass;
 : conname name | contype "char" | condeferrable boolean | condeferred boolean | pg_get_constraintdef text
+| t_id_not_null | n | f | f | NOT NULL id
 | t_pkey | p | f | f | PRIMARY KEY (id)
 | soon | t | t | f | TRIGGER DEFERRABLE
 | balanced | t | t | t | TRIGGER DEFERRABLE INITIALLY DEFERRED

@@ -113,7 +113,9 @@ SELECT table_name, column_name, data_type, udt_name, domain_name, is_nullable, c
 | alike | code | character varying | varchar | code | NO | 4
 SELECT conname FROM pg_constraint WHERE conrelid IN ('items'::regclass, 'alike'::regclass);
 : conname name
+| items_id_not_null
 | items_pkey
+| items_id_not_null
 | alike_pkey
 ALTER TABLE copied ALTER id TYPE int;
 = ALTER TABLE
@@ -188,6 +190,7 @@ SELECT domain_name, data_type, udt_name, character_maximum_length FROM informati
 SELECT constraint_name, domain_name FROM information_schema.domain_constraints WHERE domain_schema = 'public';
 : constraint_name name | domain_name name
 | positive_check | counting
+| code_not_null | code
 | lower_case | code
 | digit_check | digit
 | pair_check | pair

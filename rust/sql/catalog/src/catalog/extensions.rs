@@ -43,6 +43,18 @@ impl Objects {
         members.cloned().collect()
     }
 
+    /// The installed version. That of `pg_stat_statements` stays 1.10 for as long as it has the view of release 0.3.
+    pub fn extension_version(&self, extension: &Object) -> Option<&'static str> {
+        let is_old = |member: &Arc<Object>| {
+            let view = member.as_view();
+            view.is_some_and(|view| view.columns.iter().any(|of| of.name == "blk_read_time"))
+        };
+        match self.extension_members(extension).iter().any(is_old) {
+            true => Some("1.10"),
+            false => Extension::named(&extension.name.name).map(|of| of.version),
+        }
+    }
+
     /// The extension that a stored object belongs to.
     pub fn extension_with(&self, member: &Object) -> Option<&Arc<Object>> {
         let has_it = |of: &&Arc<Object>| {

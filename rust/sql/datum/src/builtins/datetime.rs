@@ -188,7 +188,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("isfinite(T) bool for timestamp timestamptz", |_, a| {
         Ok(Datum::Bool(is_finite(a[0].micros())))
     }),
-    scalar("isfinite(interval) bool", |_, _| Ok(Datum::Bool(true))),
+    scalar("isfinite(interval) bool", |_, a| {
+        Ok(Datum::Bool(a[0].interval().is_finite()))
+    }),
     scalar("justify_hours(interval) interval", |_, a| {
         span(a[0].interval().justify_hours())
     }),
@@ -254,7 +256,7 @@ fn today(context: &Context) -> i32 {
 pub(super) fn add(context: &Context, value: &Datum, interval: Interval) -> Result<Datum> {
     match value {
         Date(date) => arithmetic::add(midnight(*date, &UTC)?, interval, &UTC).map(Timestamp),
-        Time(us) => Ok(Time((us + interval.micros % DAY_US).rem_euclid(DAY_US))),
+        Time(us) => Ok(Time((us + interval.within_day()?).rem_euclid(DAY_US))),
         Timestamp(us) => arithmetic::add(*us, interval, &UTC).map(Timestamp),
         _ => arithmetic::add(value.micros(), interval, &context.zone).map(TimestampTz),
     }
@@ -300,7 +302,7 @@ fn field(context: &Context, name: &str, value: &Datum) -> Result<Option<Numeric>
         Time(us) => fields::of_time(name, *us).map(Some),
         Timestamp(us) => fields::of_timestamp(name, *us, None),
         TimestampTz(us) => fields::of_timestamp(name, *us, Some(&context.zone)),
-        _ => fields::of_interval(name, value.interval()).map(Some),
+        _ => fields::of_interval(name, value.interval()),
     }
 }
 
@@ -324,6 +326,7 @@ pub(crate) fn date_part(context: &Context, a: &[Datum]) -> Result<Datum> {
             + (micros() % SECOND_US) as f64 / unit as f64
     };
     Ok(Datum::Float8(match (Unit::named(a[0].str()), value) {
+        _ if !field.is_finite() => field.to_f64(),
         (
             Some(Unit::Epoch),
             Datum::Interval(Interval {

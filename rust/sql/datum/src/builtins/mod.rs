@@ -113,7 +113,8 @@ impl Function {
 
 /// Whether PostgreSQL has such a function or operator, which is missing here.
 pub(crate) fn is_unsupported(name: &str, argument_count: usize) -> bool {
-    const NAMES: &str = "*< *<= *> *>= armor dearmor decrypt decrypt_iv encrypt encrypt_iv";
+    const NAMES: &str =
+        "*< *<= *> *>= armor dearmor decrypt decrypt_iv encrypt encrypt_iv fips_mode";
     static LISTED: LazyLock<FxHashSet<&str>> = LazyLock::new(|| {
         let lines = include_str!("refused_functions.txt").lines();
         let lists = lines.filter(|line| !line.starts_with('#')).chain([NAMES]);

@@ -71,6 +71,9 @@ fn series(a: &[Datum], direction: Ordering, step: Step) -> Result<RowIter> {
 
 fn timestamps(context: &Context, a: &[Datum]) -> Result<RowIter> {
     let (context, step) = (context.clone(), a[2].interval());
+    if !step.is_finite() {
+        return Err(Error::invalid_parameter("step size cannot be infinite"));
+    }
     series(
         a,
         step.span().cmp(&0),

@@ -69,8 +69,8 @@ fn normalized(a: &[Datum]) -> Result<String> {
     watched.map(|()| out)
 }
 
-/// The ranges with the characters after Unicode 14.0 that decompose, compose or are reordered. PostgreSQL 15 has that
-/// version, and leaves them as they are.
+/// The ranges with the characters after Unicode 14.0 that decompose, compose or are reordered. They stay as they
+/// are, as in PostgreSQL 15, because indexes store the results.
 const NEWER: &[(char, char)] = &[
     ('\u{558}', '\u{558}'),
     ('\u{58B}', '\u{58C}'),

@@ -105,7 +105,9 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
             from_timestamp(*us, zone_of(from), zone_of(to), to)?
         }
         (Datum::Time(us), Type::Interval) => Some(Datum::Interval(Interval::from_micros(*us))),
-        (Datum::Interval(value), Type::Time) => Some(Datum::Time(value.micros.rem_euclid(DAY_US))),
+        (Datum::Interval(value), Type::Time) => {
+            Some(Datum::Time(value.within_day()?.rem_euclid(DAY_US)))
+        }
         (Datum::Json(text), Type::Jsonb) => Some(Datum::Jsonb(reader::parse(text)?)),
         (Datum::Jsonb(value), _) => from_jsonb(value, to)?,
         _ => None,

@@ -47,9 +47,9 @@ pub static TIMETZ: CustomType = CustomType {
 
 #[rustfmt::skip]
 const FUNCTIONS: &[Declaration] = &[
-    scalar("+(timetz, interval) timetz", |_, a| get(&a[0]).add(a[1].interval().micros % DAY_US)),
-    scalar("+(interval, timetz) timetz", |_, a| get(&a[1]).add(a[0].interval().micros % DAY_US)),
-    scalar("-(timetz, interval) timetz", |_, a| get(&a[0]).add(-(a[1].interval().micros % DAY_US))),
+    scalar("+(timetz, interval) timetz", |_, a| get(&a[0]).add(a[1].interval().within_day()?)),
+    scalar("+(interval, timetz) timetz", |_, a| get(&a[1]).add(a[0].interval().within_day()?)),
+    scalar("-(timetz, interval) timetz", |_, a| get(&a[0]).add(-a[1].interval().within_day()?)),
     scalar("+ timestamptz(date, timetz) timestamptz", |_, a| get(&a[1]).on(a[0].date())),
     scalar("+(timetz, date) timestamptz", |_, a| get(&a[0]).on(a[1].date())),
     scalar("current_time() timetz stable", |c, _| of_instant(c, c.transaction_us)),

@@ -248,6 +248,7 @@ impl Numeric {
         fixed.to_numeric(&fixed.exp(&product)?, scale)
     }
 
+    /// The scale is that of PostgreSQL 15, because indexes store the results.
     fn integer_power(&self, exponent: i32) -> Result<Numeric> {
         let scale = inexact_scale(0, self.scale());
         if exponent == 0 {

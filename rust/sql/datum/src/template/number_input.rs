@@ -43,7 +43,9 @@ pub(crate) fn read(text: &str, template: &Template) -> Result<Numeric> {
     }
     match template.shift {
         Some(digits) => {
-            number.multiply(&Numeric::integer(10).power(&Numeric::integer(-i64::from(digits)))?)
+            // PostgreSQL's factor has 16 significant digits.
+            let (shifted, scale) = (Numeric::new(1, digits), 16 + i64::from(digits));
+            number.multiply(&shifted.round(scale)?)
         }
         None => Ok(number),
     }

@@ -31,6 +31,9 @@ pub(crate) fn timestamp(
 }
 
 pub(crate) fn interval(interval: Interval, template: &str) -> Result<Option<String>> {
+    if !interval.is_finite() {
+        return Ok(None);
+    }
     let (months, days, _) = interval.wide();
     Moment {
         date: Civil::new(months / 12, months % 12, days),

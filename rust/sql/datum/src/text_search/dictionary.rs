@@ -19,7 +19,7 @@ use crate::value::Datum;
 /// A longer token is not a word of any language, and is not stemmed.
 const STEMMED_BYTES_MAX: usize = 1000;
 
-/// PostgreSQL 15 has Snowball 2.2. One crate is older and one is newer, so each language uses the one that agrees with it.
+/// Indexes store the stems, so they stay those of Snowball 2.2. One crate is older and one is newer, so each language uses the one that agrees with it.
 #[derive(Clone, Copy)]
 enum Stemmer {
     Older(Older),
@@ -28,7 +28,8 @@ enum Stemmer {
     Lithuanian,
 }
 
-const LANGUAGES: [(&str, Stemmer); 28] = [
+/// The OIDs follow from the positions, so a new language goes last.
+const LANGUAGES: [(&str, Stemmer); 29] = [
     ("arabic", Stemmer::Older(Older::Arabic)),
     ("armenian", Stemmer::Newer(Newer::Armenian)),
     ("basque", Stemmer::Newer(Newer::Basque)),
@@ -57,6 +58,7 @@ const LANGUAGES: [(&str, Stemmer); 28] = [
     ("tamil", Stemmer::Newer(Newer::Tamil)),
     ("turkish", Stemmer::Older(Older::Turkish)),
     ("yiddish", Stemmer::Newer(Newer::Yiddish)),
+    ("estonian", Stemmer::Newer(Newer::Estonian)),
 ];
 
 /// A language that has a Snowball stemmer.

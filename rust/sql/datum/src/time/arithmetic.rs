@@ -40,6 +40,13 @@ pub(crate) fn add_days(date: i32, days: i64) -> Result<i32> {
 
 /// Adds months and days on the zone's calendar, then the time.
 pub(crate) fn add(mut instant: i64, interval: Interval, zone: &Zone) -> Result<i64> {
+    if !interval.is_finite() {
+        // Its microseconds are those of the infinite timestamp with its sign.
+        return match is_finite(instant) || instant == interval.micros {
+            true => Ok(interval.micros),
+            false => Err(out_of_range("timestamp")),
+        };
+    }
     if !is_finite(instant) {
         return Ok(instant);
     }
@@ -57,9 +64,17 @@ pub(crate) fn add(mut instant: i64, interval: Interval, zone: &Zone) -> Result<i
     checked_timestamp(i128::from(instant) + i128::from(interval.micros))
 }
 
+/// The difference of two timestamps of which one or both are infinite.
+fn infinite_difference(end: i64, start: i64) -> Result<Interval> {
+    match end == start {
+        true => Err(out_of_range("interval")),
+        false => Ok(Interval::infinite(end < start)),
+    }
+}
+
 pub(crate) fn difference(end: i64, start: i64) -> Result<Interval> {
     if !is_finite(end) || !is_finite(start) {
-        return Err(SqlState::DATETIME_FIELD_OVERFLOW.error("cannot subtract infinite timestamps"));
+        return infinite_difference(end, start);
     }
     Interval::checked(0, 0, i128::from(end) - i128::from(start))?.justify_hours()
 }
@@ -67,7 +82,7 @@ pub(crate) fn difference(end: i64, start: i64) -> Result<Interval> {
 /// The difference in years, months, days and time on the zone's calendar.
 pub(crate) fn age(end: i64, start: i64, zone: &Zone) -> Result<Interval> {
     if !is_finite(end) || !is_finite(start) {
-        return Err(out_of_range("timestamp"));
+        return infinite_difference(end, start);
     }
     if end < start {
         return age(start, end, zone)?.negated();
@@ -129,6 +144,10 @@ pub(crate) fn bin(stride: Interval, instant: i64, origin: i64) -> Result<i64> {
     }
     if !is_finite(origin) {
         return Err(out_of_range("origin"));
+    }
+    if !stride.is_finite() {
+        return Err(SqlState::DATETIME_FIELD_OVERFLOW
+            .error("timestamps cannot be binned into infinite intervals"));
     }
     if stride.months != 0 {
         return Err(Error::unsupported("a stride with months or years"));

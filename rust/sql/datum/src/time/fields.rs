@@ -101,10 +101,10 @@ pub(crate) fn of_timestamp(
     }))
 }
 
-pub(crate) fn of_interval(name: &str, interval: Interval) -> Result<Numeric> {
+pub(crate) fn of_interval(name: &str, interval: Interval) -> Result<Option<Numeric>> {
     let unit = Unit::argument(name, Type::Interval)?;
     let (months, days, micros) = interval.wide();
-    Ok(match (unit, unit.months()) {
+    let field = match (unit, unit.months()) {
         (Unit::Epoch, _) => {
             // A year counts as 365.25 days.
             let years = i128::from(months / 12) * i128::from(1461 * DAY_US / 4);
@@ -113,10 +113,16 @@ pub(crate) fn of_interval(name: &str, interval: Interval) -> Result<Numeric> {
         (Unit::Day, _) => Numeric::integer(days),
         (Unit::Week, _) => Numeric::integer(days / 7),
         (Unit::Month, _) => Numeric::integer(months % 12),
+        // For negative months this is the result of PostgreSQL 15, because indexes store it.
         (Unit::Quarter, _) => Numeric::integer(months % 12 / 3 + 1),
         (_, Some(length)) => Numeric::integer(months / length),
         _ => {
             clock_field(unit, interval.micros).ok_or_else(|| inapplicable(name, Type::Interval))?
         }
+    };
+    Ok(match unit {
+        _ if interval.is_finite() => Some(field),
+        Unit::Hour | Unit::Day => Some(Numeric::infinite(months < 0)),
+        _ => infinite_field(unit, months < 0),
     })
 }

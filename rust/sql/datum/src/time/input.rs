@@ -39,7 +39,7 @@ impl Fault {
                 "date/time field value out of range".into(),
             ),
             Fault::MonthOrDay => {
-                let hint = "Perhaps you need a different \"datestyle\" setting.";
+                let hint = "Perhaps you need a different \"DateStyle\" setting.";
                 return Fault::Range
                     .error(ty, text)
                     .with(crate::error::Field::Hint, hint);

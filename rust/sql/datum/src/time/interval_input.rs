@@ -4,7 +4,7 @@ use super::calendar::{DAY_US, HOUR_US, MINUTE_US, SECOND_US};
 use super::input::{Fault, Parsed, clock_fields, integer};
 use super::interval::Interval;
 use super::unit::Unit;
-use crate::error::{Error, Result, SqlState, ensure};
+use crate::error::{Result, SqlState, ensure};
 use crate::scanner::{Scanner, all_digits, split_sign};
 use crate::style::IntervalStyle;
 use crate::types::Type;
@@ -21,12 +21,9 @@ impl Interval {
         style: IntervalStyle,
         fields: IntervalFields,
     ) -> Result<Interval> {
-        if split_sign(text.trim_ascii())
-            .1
-            .trim_ascii()
-            .eq_ignore_ascii_case("infinity")
-        {
-            return Err(Error::unsupported("an infinite interval"));
+        let (is_negative, word) = split_sign(text.trim_ascii());
+        if word.trim_ascii().eq_ignore_ascii_case("infinity") {
+            return Ok(Interval::infinite(is_negative));
         }
         let mut sum = Sum {
             fields,
@@ -185,7 +182,7 @@ impl Sum {
 
     /// Reads from the right, because a unit follows its number.
     fn read_words(&mut self, text: &str, style: IntervalStyle) -> Parsed<()> {
-        let (mut unit, mut is_ago) = (self.fields.last(), false);
+        let mut unit = self.fields.last();
         let mut tokens = tokens(text)?;
         if let (IntervalStyle::SqlStandard, [first, rest @ ..]) = (style, &mut tokens[..])
             && first.starts_with('-')
@@ -196,11 +193,14 @@ impl Sum {
                 .filter(|token| !token.starts_with(char::is_alphabetic));
             numbers.for_each(|number| number.insert(0, '-'));
         }
+        let is_ago = tokens.pop_if(|last| last == "ago").is_some();
+        let mut lacks_number = false;
         for token in tokens.iter().rev() {
             let (negative, digits) = split_sign(token);
-            if token == "ago" {
-                is_ago = true;
-            } else if token.starts_with(char::is_alphabetic) {
+            let is_unit = token.starts_with(char::is_alphabetic);
+            ensure(!(is_unit && lacks_number), || Fault::Syntax)?;
+            lacks_number = is_unit;
+            if is_unit {
                 unit = Unit::named(token).ok_or(Fault::Syntax)?;
             } else if token.contains(':') {
                 self.add_clock(token)?;
@@ -235,7 +235,7 @@ impl Sum {
                 *field = -*field;
             }
         }
-        ensure(self.units != 0, || Fault::Syntax)
+        ensure(self.units != 0 && !lacks_number, || Fault::Syntax)
     }
 
     fn read_iso(&mut self, text: &str) -> Parsed<()> {

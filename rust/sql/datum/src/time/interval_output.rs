@@ -9,6 +9,13 @@ use crate::style::IntervalStyle;
 
 impl Display for Interval {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.is_finite() {
+            return f.write_str(if self.months < 0 {
+                "-infinity"
+            } else {
+                "infinity"
+            });
+        }
         let mut out = String::new();
         // A positive field shows its sign after a negative one.
         let mut plus = "";
@@ -45,6 +52,7 @@ fn seconds(us: i64) -> String {
 impl Interval {
     pub(crate) fn styled(self, style: IntervalStyle) -> String {
         match style {
+            _ if !self.is_finite() => self.to_string(),
             IntervalStyle::Postgres => self.to_string(),
             IntervalStyle::Verbose => self.verbose(),
             IntervalStyle::SqlStandard => self.sql_standard(),

@@ -42,7 +42,7 @@ pub fn apply_modifier(value: Datum, modifier: Modifier, coercion: Coercion) -> R
                 coercion,
             )?
         }
-        (Datum::Interval(interval), Modifier::Precision(digits)) => {
+        (Datum::Interval(interval), Modifier::Precision(digits)) if interval.is_finite() => {
             let (months, days, micros) = interval.wide();
             Datum::Interval(Interval::checked(months, days, round(micros, digits))?)
         }

@@ -206,6 +206,7 @@ impl Code {
         self.steps.iter().any(|(step, ..)| match step {
             Step::Constant(Some(text)) => {
                 text.starts_with(aurora_datum::ASCII_PATTERN)
+                    || text.contains("infinity") && self.names_type("interval")
                     || crate::plan::KeyRule::needs_level_17(text, || {
                         self.names_type("citext") || self.names_type("jsonb")
                     })

@@ -291,7 +291,7 @@ pub(super) fn check_column(
             format!("column \"{name}\" of type {ty} cannot reference a column of type {wanted}");
         return Err(
             Error::new(SqlState::DATATYPE_MISMATCH, message).with_detail(format!(
-                "Key columns \"{name}\" and \"{}\" are of incompatible types: {} and {}.",
+                "Key columns \"{name}\" of the referencing table and \"{}\" of the referenced table are of incompatible types: {} and {}.",
                 referred.name, own.ty, referred.ty
             )),
         );

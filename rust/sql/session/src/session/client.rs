@@ -12,7 +12,7 @@ use aurora_sql_system::client::{Activity, Event, Notice};
 use super::connection::{Session, TransactionStatus};
 
 /// The settings whose changes a client is told of.
-const REPORTED: [&str; 13] = [
+const REPORTED: [&str; 15] = [
     "DateStyle",
     "IntervalStyle",
     "TimeZone",
@@ -22,6 +22,8 @@ const REPORTED: [&str; 13] = [
     "in_hot_standby",
     "integer_datetimes",
     "is_superuser",
+    "scram_iterations",
+    "search_path",
     "server_encoding",
     "server_version",
     "session_authorization",

@@ -221,12 +221,6 @@ impl Session {
             present_objects(&self.database.db, None, Via(host))?,
             self.settings.clone(),
         );
-        if objects.database_collation(&before.path.database).is_some() {
-            let [collate, ctype] = objects.libc_locales(&before.path.database);
-            let settings = Arc::make_mut(&mut self.settings);
-            settings.set_other("lc_collate", collate)?;
-            settings.set_other("lc_ctype", ctype)?;
-        }
         for setting in objects.session_settings(&before.path.database, before.identity.login.oid) {
             if let Err(error) =
                 self.assign_permitted(host, &setting.name, Some(setting.value.clone()), false)

@@ -189,6 +189,8 @@ impl Session {
             let listed = ListedStatement {
                 text: aurora_datum::truncated(text, ListedStatement::BYTES_MAX).to_owned(),
                 parameters: statement.described_parameters(),
+                results: (statement.columns.as_ref())
+                    .map(|all| all.iter().map(|of| of.ty).collect()),
                 prepared_us: self.database.now_us()?,
                 is_from_sql: command.is_some(),
             };

@@ -35,16 +35,9 @@ pub(super) const SUPPORT: TriggerSupport = TriggerSupport {
 
 fn at_commit(txn: &Transaction, host: &dyn Host) -> aurora_session::Result<()> {
     let fire = || match DeferredTriggers::of(txn, host)? {
-        Some(mut state) => {
-            // The first event may come from a SECURITY DEFINER function, which has ended by now.
-            let mut identity = state.settings.identity.clone();
-            if identity.definer.take().is_some() {
-                Arc::make_mut(&mut state.settings).set_identity(identity);
-            }
-            with_own_outbox(txn, &state.settings, host, |settings| {
-                fire_deferred(txn, settings, host, true)
-            })
-        }
+        Some(state) => with_own_outbox(txn, &state.settings, host, |settings| {
+            fire_deferred(txn, settings, host, true)
+        }),
         None => Ok(()),
     };
     fire().map_err(|error| aurora_session::Error::Caller(Box::new(error)))

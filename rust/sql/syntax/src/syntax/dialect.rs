@@ -1,4 +1,4 @@
-//! The parser's PostgreSQL dialect, corrected where it reads a statement differently from PostgreSQL 15.
+//! The parser's PostgreSQL dialect, corrected where it reads a statement differently from PostgreSQL 18.
 
 use std::any::TypeId;
 

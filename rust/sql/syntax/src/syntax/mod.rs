@@ -91,7 +91,7 @@ use dialect::Postgres;
 /// The variant of SQL in which a statement is written.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub enum Dialect {
-    /// PostgreSQL 15.
+    /// PostgreSQL 18.
     #[default]
     Postgres,
     /// MySQL 8.

@@ -32,13 +32,14 @@ pub fn has_newer_expression(text: &str) -> bool {
         match (&piece.token, piece.name().as_deref()) {
             (Token::Number(digits, _), _) => is_grouped_or_based(digits),
             (Token::SingleQuotedString(path), _) => {
-                path.contains('$')
-                    && path.contains(')')
-                    && PATH_METHODS.iter().any(|method| path.contains(method))
+                path.contains("estonian")
+                    || path.contains('$')
+                        && path.contains(')')
+                        && PATH_METHODS.iter().any(|method| path.contains(method))
             }
             (_, Some("is")) => is_next(1, "json") || is_next(1, "not") && is_next(2, "json"),
             (_, Some("at")) => is_next(1, "local"),
-            (_, Some("system_user")) => true,
+            (_, Some("estonian" | "system_user")) => true,
             (_, Some("random")) => is_next(1, "(") && !is_next(2, ")"),
             (_, Some(name)) if is_next(1, "(") => {
                 JsonKind::named(name).is_some() || FUNCTIONS.split(' ').any(|known| known == name)

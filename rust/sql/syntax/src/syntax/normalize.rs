@@ -37,6 +37,8 @@ pub(super) enum Kind {
     Symbol,
     /// Any value, once the tokens around it have been considered.
     Constant,
+    /// Two or more values that are the whole list after IN or ARRAY.
+    List,
 }
 
 type Token = (Kind, Range<usize>);
@@ -162,7 +164,7 @@ impl<'t> Place<'t> {
         let last = self.before[0];
         match kind {
             Kind::String => !(self.is_mysql && self.names_account()),
-            Kind::DollarString | Kind::Constant => true,
+            Kind::DollarString | Kind::Constant | Kind::List => true,
             Kind::Number => {
                 let is_position = self.list_depth == Some(self.depth)
                     && (last == "," || is(last, "by"))
@@ -301,19 +303,50 @@ fn each_token(text: &str, dialect: Dialect, visit: &mut dyn FnMut(Token)) {
     }
 }
 
+/// As [`each_token`]. In PostgreSQL's dialect a list of values is one token, so that its length does not matter.
+fn each_token_or_list(text: &str, dialect: Dialect, visit: &mut dyn FnMut(Token)) {
+    let (mut list, mut is_in_list, mut last) = (Vec::<Token>::new(), false, "");
+    each_token(text, dialect, &mut |(kind, range)| {
+        let token = &text[range.clone()];
+        let follows_value = list.len() % 2 == 1;
+        let continues = match follows_value {
+            true => token == ",",
+            false => matches!(kind, Kind::Constant | Kind::Parameter),
+        };
+        if is_in_list && continues {
+            list.push((kind, range));
+            return;
+        }
+        if let [(_, first), .., (_, end)] = &list[..]
+            && follows_value
+            && matches!(token, ")" | "]")
+        {
+            list = vec![(Kind::List, first.start..end.end)];
+        }
+        list.drain(..).for_each(&mut *visit);
+        is_in_list = dialect == Dialect::Postgres
+            && (token == "(" && is(last, "in") || token == "[" && is(last, "array"));
+        last = token;
+        visit((kind, range));
+    });
+    list.into_iter().for_each(visit);
+}
+
 /// A number that is the same for statements which differ only in values, comments, white space and the case of words.
 /// It is the same in every process, and never 0.
 pub fn query_id(text: &str, dialect: Dialect) -> i64 {
-    // FNV-1a. No text has the bytes that mark a value and the end of a token.
+    // FNV-1a. No text has the bytes that mark a value, a list and the end of a token.
     const VALUE: u8 = 0xfe;
+    const LIST: u8 = 0xfd;
     const END: u8 = 0xff;
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     let mut add = |byte: u8| hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
     add(u8::from(dialect == Dialect::MySql));
-    each_token(text, dialect, &mut |(kind, range)| {
+    each_token_or_list(text, dialect, &mut |(kind, range)| {
         let token = &text.as_bytes()[range];
         match (kind, token) {
             (Kind::Constant | Kind::Parameter, _) => add(VALUE),
+            (Kind::List, _) => add(LIST),
             (Kind::Word, _) => token.iter().for_each(|byte| add(byte.to_ascii_lowercase())),
             (Kind::QuotedName, [_, name @ .., _]) | (_, name) => {
                 name.iter().for_each(|byte| add(*byte))
@@ -327,7 +360,8 @@ pub fn query_id(text: &str, dialect: Dialect) -> i64 {
 /// What becomes of comments and white space.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Layout {
-    /// They stay, unless the statement mentions a password or has code in a comment of MySQL.
+    /// They stay, unless the statement mentions a password or has code in a comment of MySQL. In PostgreSQL's dialect, the
+    /// comments before the statement go, and a list of values is shortened.
     AsWritten,
     /// Each run of them becomes one space.
     Compact,
@@ -342,9 +376,18 @@ pub fn normalized(text: &str, dialect: Dialect, layout: Layout, bytes_max: usize
     let keeps_layout =
         layout == Layout::AsWritten && !["password", "identified", "/*!"].into_iter().any(mentions);
     let (mut shown, mut copied, mut number) = (String::new(), 0, highest_placeholder(text));
-    each_token(text, dialect, &mut |(kind, range)| {
+    let is_for_statistics = layout == Layout::AsWritten && dialect == Dialect::Postgres;
+    let each = if is_for_statistics {
+        each_token_or_list
+    } else {
+        each_token
+    };
+    each(text, dialect, &mut |(kind, range)| {
         if shown.len() > bytes_max {
             return;
+        }
+        if is_for_statistics && shown.is_empty() {
+            copied = range.start;
         }
         let between = &text[copied..range.start];
         shown.push_str(if keeps_layout || between.is_empty() {
@@ -355,9 +398,14 @@ pub fn normalized(text: &str, dialect: Dialect, layout: Layout, bytes_max: usize
         copied = range.end;
         match (kind, dialect) {
             (Kind::Constant, Dialect::MySql) => shown.push('?'),
-            (Kind::Constant, Dialect::Postgres) => {
+            (Kind::Constant | Kind::List, Dialect::Postgres) => {
                 number = number.saturating_add(1);
-                let _ = write!(shown, "${number}");
+                let rest = if kind == Kind::List {
+                    " /*, ... */"
+                } else {
+                    ""
+                };
+                let _ = write!(shown, "${number}{rest}");
             }
             _ => shown.push_str(&text[range]),
         }

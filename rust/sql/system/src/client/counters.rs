@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aurora_engine::Table;
+use aurora_runtime::wall_us;
 use aurora_sql_catalog::hash_of;
 use parking_lot::{Mutex, MutexGuard};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -28,6 +29,7 @@ pub enum Counted {
 
 impl Counted {
     pub const BGWRITER: Counted = Counted::Shared("bgwriter");
+    pub const IO: Counted = Counted::Shared("io");
 
     pub fn table(table: &Table) -> Counted {
         Counted::Table(table.stable_id().0)
@@ -80,6 +82,7 @@ pub enum Event {
     InsertsVacuumed,
     /// In microseconds since 1970.
     VacuumTime,
+    ScanTime,
     ResetTime,
     Session,
     /// The sessions that were ended by the loss of their client, by an error, and by an operator.
@@ -153,8 +156,14 @@ impl Counters {
     }
 
     pub fn add(&self, of: Counted, events: &[(Event, u64)]) {
+        self.add_to_each(&[of], events);
+    }
+
+    pub fn add_to_each(&self, all: &[Counted], events: &[(Event, u64)]) {
         if let Some(mut entries) = self.free_shard() {
-            add_events(self.counts(&mut entries, of), events);
+            for of in all {
+                add_events(self.counts(&mut entries, *of), events);
+            }
         }
     }
 
@@ -163,7 +172,11 @@ impl Counters {
         let Some(mut entries) = self.free_shard() else {
             return;
         };
-        add_events(self.counts(&mut entries, of), events);
+        let own = self.counts(&mut entries, of);
+        add_events(own, events);
+        if events.iter().any(|of| matches!(of, (Event::Scan, 1..))) {
+            own[Event::ScanTime as usize] = wall_us().cast_unsigned();
+        }
         let sums = self.counts(&mut entries, database);
         for &(event, count) in events {
             match (event, of) {
@@ -283,6 +296,17 @@ impl Totals<'_> {
             }
         };
         count.unwrap_or(0)
+    }
+
+    /// When a table or an index was last scanned; 0 if never.
+    pub fn scan_time(&self, of: Counted) -> u64 {
+        let Totals::Instance(Some(all)) = self else {
+            return 0;
+        };
+        let times = all
+            .each_shard()
+            .filter_map(|entries| Some(entries.get(&of)?[Event::ScanTime as usize]));
+        times.max().unwrap_or(0)
     }
 
     /// The sum over a table's indexes.

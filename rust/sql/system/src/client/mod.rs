@@ -127,6 +127,8 @@ pub struct ListedStatement {
     /// Its first [`ListedStatement::BYTES_MAX`] bytes.
     pub text: String,
     pub parameters: Vec<Type>,
+    /// The types of its columns, if it returns rows.
+    pub results: Option<Vec<Type>>,
     pub prepared_us: i64,
     /// Whether `PREPARE` has made it, and not the protocol.
     pub is_from_sql: bool,

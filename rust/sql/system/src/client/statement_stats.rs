@@ -40,7 +40,8 @@ pub struct Times {
 impl Times {
     fn add(&mut self, time: Duration) {
         let (ms, old_mean) = (time.as_secs_f64() * 1000.0, self.mean);
-        self.min = if self.count == 0 {
+        // Both extremes are 0 at first and after their reset.
+        self.min = if self.max == 0.0 {
             ms
         } else {
             self.min.min(ms)
@@ -79,6 +80,9 @@ pub struct Figures {
     pub pages_hit: u64,
     pub pages_read: u64,
     pub spilled_bytes: u64,
+    /// When the entry was added, and when the extremes of its times were last reset.
+    pub since_us: i64,
+    pub extremes_since_us: i64,
     usage: f64,
 }
 
@@ -238,7 +242,7 @@ impl StatementStats {
     /// Stops counting, and forgets the counts.
     pub fn turn_off(&self) {
         self.is_on.store(false, Ordering::Relaxed);
-        self.reset(&|_| true);
+        self.reset(&|_| true, wall_us());
     }
 
     /// The entry of a statement, which is added if it is new. As in PostgreSQL, `PREPARE` and `DEALLOCATE` have none.
@@ -279,8 +283,13 @@ impl StatementStats {
         {
             table.evict();
         }
+        let now_us = wall_us();
         let entry = Arc::new(Entry {
-            figures: Mutex::default(),
+            figures: Mutex::new(Figures {
+                since_us: now_us,
+                extremes_since_us: now_us,
+                ..Figures::default()
+            }),
             is_removed: AtomicBool::new(false),
             generation: generation(),
         });
@@ -308,8 +317,22 @@ impl StatementStats {
         self.table().map(|table| (table.evictions, table.reset_us))
     }
 
+    /// Resets the least and the greatest times of the entries that pass a test.
+    pub fn reset_extremes(&self, is_named: &dyn Fn(&StatementKey) -> bool, now_us: i64) {
+        let entries = self.table().map(|table| table.entries.clone());
+        for (key, (entry, _)) in entries.into_iter().flatten() {
+            if is_named(&key)
+                && let Some(mut figures) = lock(&entry.figures, entry.generation)
+            {
+                (figures.planning.min, figures.planning.max) = (0.0, 0.0);
+                (figures.execution.min, figures.execution.max) = (0.0, 0.0);
+                figures.extremes_since_us = now_us;
+            }
+        }
+    }
+
     /// Removes the entries that pass a test.
-    pub fn reset(&self, is_doomed: &dyn Fn(&StatementKey) -> bool) {
+    pub fn reset(&self, is_doomed: &dyn Fn(&StatementKey) -> bool, now_us: i64) {
         let Some(mut table) = self.table() else {
             return;
         };
@@ -319,7 +342,7 @@ impl StatementStats {
             table.remove(&key);
         }
         if table.entries.is_empty() {
-            (table.evictions, table.reset_us) = (0, wall_us());
+            (table.evictions, table.reset_us) = (0, now_us);
         }
     }
 }

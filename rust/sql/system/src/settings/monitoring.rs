@@ -60,11 +60,14 @@ impl Settings {
     /// Counts the pages that a statement has found in the cache, and those that it has had to fetch.
     #[inline]
     pub fn count_pages(&self, hit: u64, read: u64) {
-        if hit + read > 0 {
-            self.add_to_database(&[(Event::PageHit, hit), (Event::PageRead, read)]);
-        }
-        if let Some(counters) = self.counters().filter(|_| read > 0) {
-            counters.add(Counted::BGWRITER, &[(Event::PageRead, read)]);
+        if let Some(counters) = self.counters().filter(|_| hit + read > 0) {
+            let all = [
+                Counted::database(&self.path.database),
+                Counted::IO,
+                Counted::BGWRITER,
+            ];
+            let events = [(Event::PageHit, hit), (Event::PageRead, read)];
+            counters.add_to_each(&all[..if read > 0 { 3 } else { 2 }], &events);
         }
     }
 

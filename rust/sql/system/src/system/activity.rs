@@ -1,11 +1,11 @@
-//! `pg_stat_activity`: the clients of this instance.
+//! `pg_stat_activity`: the clients of this instance, and what they wait for.
 
 use aurora_datum::Datum;
 use aurora_session::Awaited;
 
 use super::directory::{Directory, FIRST_VIEW};
 use super::monitoring::{Locks, may_watch};
-use super::rows::{Declaration, Rows, empty, row};
+use super::rows::{Declaration, Rows, empty, relation, row};
 use crate::client::{Activity, without_passwords};
 
 #[rustfmt::skip]
@@ -16,6 +16,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
          client_addr:text client_hostname:text client_port:int4 backend_start:timestamptz xact_start:timestamptz \
          query_start:timestamptz state_change:timestamptz wait_event_type:text wait_event:text state:text \
          backend_xid:xid backend_xmin:xid query_id:int8 query:text backend_type:text").live(),
+    relation(FIRST_VIEW + 730, "pg_wait_events", "type:text name:text description:text",
+        |_| WAITS.iter().map(|(_, event)| event.map(Datum::text).to_vec()).collect()),
 ];
 
 pub fn activity_rows(d: &Directory, waits: &Locks) -> Rows {
@@ -23,18 +25,27 @@ pub fn activity_rows(d: &Directory, waits: &Locks) -> Rows {
     all.iter().map(|of| activity_row(d, of, waits)).collect()
 }
 
+/// The type, the name and the description of a wait event.
+type WaitEvent = [&'static str; 3];
+
+#[rustfmt::skip]
+const WAITS: [(Awaited, WaitEvent); 10] = [
+    (Awaited::Lock, ["Lock", "advisory", "Waiting for an advisory lock"]),
+    (Awaited::Lock, ["Lock", "relation", "Waiting for a lock on a table"]),
+    (Awaited::Lock, ["Lock", "transactionid", "Waiting for the transaction that has locked a row"]),
+    (Awaited::Page, ["IO", "DataFileRead", "Waiting for a page from storage"]),
+    (Awaited::Commit, ["IO", "XactSync", "Waiting for a commit to become durable"]),
+    (Awaited::Writer, ["IO", "WalWrite", "Waiting for the writer"]),
+    (Awaited::Memory, ["IPC", "MemoryBudget", "Waiting for memory within the budget"]),
+    (Awaited::Sleep, ["Timeout", "PgSleep", "Sleeping at the statement's request"]),
+    (Awaited::ClientRead, ["Client", "ClientRead", "Waiting for the client to send"]),
+    (Awaited::ClientWrite, ["Client", "ClientWrite", "Waiting for the client to read"]),
+];
+
 /// The type and the name of a wait event. Only the lock table knows those of a lock.
 fn event_of(awaited: Awaited) -> Option<(&'static str, &'static str)> {
-    Some(match awaited {
-        Awaited::Lock => return None,
-        Awaited::Page => ("IO", "DataFileRead"),
-        Awaited::Commit => ("IO", "XactSync"),
-        Awaited::Writer => ("IO", "WALWrite"),
-        Awaited::Memory => ("IPC", "MemoryBudget"),
-        Awaited::Sleep => ("Timeout", "PgSleep"),
-        Awaited::ClientRead => ("Client", "ClientRead"),
-        Awaited::ClientWrite => ("Client", "ClientWrite"),
-    })
+    let (_, [kind, name, _]) = WAITS.into_iter().find(|of| of.0 == awaited)?;
+    (awaited != Awaited::Lock).then_some((kind, name))
 }
 
 #[rustfmt::skip]

@@ -68,14 +68,16 @@ pub(super) fn collations(d: &Directory) -> Rows {
                 locale.libc.as_ref().map(|of| of.collate.as_str()),
                 None,
             ),
-            true => ("i", None, name),
+            _ if of.is_builtin() => ("b", None, Some(locale.name.clone())),
+            true => ("i", None, locale.icu_name()),
             false => ("c", name, None),
         };
-        let encoding = if libc.is_some() && !matches!(of.name.as_str(), "C" | "POSIX") {
-            UTF8
-        } else {
-            -1
-        };
+        let encoding =
+            if of.is_builtin() || libc.is_some() && !matches!(of.name.as_str(), "C" | "POSIX") {
+                UTF8
+            } else {
+                -1
+            };
         row![
             of.oid,
             of.name,
@@ -87,6 +89,7 @@ pub(super) fn collations(d: &Directory) -> Rows {
             libc,
             libc,
             icu,
+            (),
             ()
         ]
     };

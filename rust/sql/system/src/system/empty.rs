@@ -19,14 +19,14 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(6243, "pg_parameter_acl", "oid:oid parname:text paracl:text[]"),
     empty(6104, "pg_publication",
         "oid:oid pubname:name pubowner:oid puballtables:bool pubinsert:bool pubupdate:bool pubdelete:bool \
-         pubtruncate:bool pubviaroot:bool"),
+         pubtruncate:bool pubviaroot:bool pubgencols:\"char\""),
     empty(6237, "pg_publication_namespace", "oid:oid pnpubid:oid pnnspid:oid"),
     empty(6106, "pg_publication_rel", "oid:oid prpubid:oid prrelid:oid prqual:text prattrs:int2vector"),
     empty(3596, "pg_seclabel", "objoid:oid classoid:oid objsubid:int4 provider:text label:text"),
     empty(6100, "pg_subscription",
-        "oid:oid subdbid:oid subskiplsn:pg_lsn subname:name subowner:oid subenabled:bool subbinary:bool substream:bool \
-         subtwophasestate:\"char\" subdisableonerr:bool subconninfo:text subslotname:name subsynccommit:text \
-         subpublications:text[]"),
+        "oid:oid subdbid:oid subskiplsn:pg_lsn subname:name subowner:oid subenabled:bool subbinary:bool substream:\"char\" \
+         subtwophasestate:\"char\" subdisableonerr:bool subpasswordrequired:bool subrunasowner:bool subfailover:bool \
+         subconninfo:text subslotname:name subsynccommit:text subpublications:text[] suborigin:text"),
     empty(3576, "pg_transform", "oid:oid trftype:oid trflang:oid trffromsql:regproc trftosql:regproc"),
     empty(1418, "pg_user_mapping", "oid:oid umuser:oid umserver:oid umoptions:text[]"),
     empty(FIRST + 2, "pg_publication_tables",

@@ -26,11 +26,11 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "oid:oid extname:name extowner:oid extnamespace:oid extrelocatable:bool extversion:text extconfig:oid[] extcondition:text[]",
         installed),
     relation(FIRST_VIEW + 600, "pg_available_extensions", "name:name default_version:text installed_version:text comment:text",
-        |d| Extension::ALL.iter().map(|of| row![of.name, of.version, is_installed(d, of).then_some(of.version), of.comment]).collect()),
+        |d| Extension::ALL.iter().map(|of| row![of.name, of.version, installed_version(d, of), of.comment]).collect()),
     relation(FIRST_VIEW + 605, "pg_available_extension_versions",
         "name:name version:text installed:bool superuser:bool trusted:bool relocatable:bool schema:name requires:name[] comment:text",
         |d| Extension::ALL.iter().map(|of| {
-            row![of.name, of.version, is_installed(d, of), true, of.name != Extension::STATEMENTS, !is_fixed(of), is_fixed(of).then_some(PG_CATALOG), (), of.comment]
+            row![of.name, of.version, installed_version(d, of) == Some(of.version), true, of.name != Extension::STATEMENTS, !is_fixed(of), is_fixed(of).then_some(PG_CATALOG), (), of.comment]
         }).collect()),
 ];
 
@@ -38,8 +38,13 @@ fn is_fixed(of: &Extension) -> bool {
     of.name == Extension::PLPGSQL.name
 }
 
-fn is_installed(d: &Directory, of: &Extension) -> bool {
-    is_fixed(of) || d.extension(of.name).is_some()
+fn installed_version(d: &Directory, of: &Extension) -> Option<&'static str> {
+    match is_fixed(of) {
+        true => Some(of.version),
+        false => d
+            .objects
+            .extension_version(d.objects.extension(d.database(), of.name)?),
+    }
 }
 
 #[rustfmt::skip]
@@ -47,7 +52,7 @@ fn installed(d: &Directory) -> Rows {
     let Extension { name, version, .. } = Extension::PLPGSQL;
     let mut rows = vec![row![PLPGSQL_EXTENSION, name, OWNER, CATALOG_SCHEMA, false, version, (), ()]];
     for of in d.objects.extensions(d.database()) {
-        let version = Extension::named(&of.name.name).map(|of| of.version);
+        let version = d.objects.extension_version(of);
         rows.push(row![of.oid, of.name.name, d.owner(of.oid), d.schema_oid(&of.name), true, version, (), ()]);
     }
     rows

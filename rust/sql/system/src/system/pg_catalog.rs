@@ -46,21 +46,21 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.schemas().map(|(oid, name)| row![oid, name, d.owner(oid), d.acl(oid)]).collect()),
     relation(PG_CLASS, "pg_class",
         "oid:oid relname:name relnamespace:oid reltype:oid reloftype:oid relowner:oid relam:oid relfilenode:oid reltablespace:oid \
-         relpages:int4 reltuples:float4 relallvisible:int4 reltoastrelid:oid relhasindex:bool relisshared:bool \
+         relpages:int4 reltuples:float4 relallvisible:int4 relallfrozen:int4 reltoastrelid:oid relhasindex:bool relisshared:bool \
          relpersistence:\"char\" relkind:\"char\" relnatts:int2 relchecks:int2 relhasrules:bool relhastriggers:bool \
          relhassubclass:bool relrowsecurity:bool relforcerowsecurity:bool relispopulated:bool relreplident:\"char\" \
          relispartition:bool relrewrite:oid relfrozenxid:xid relminmxid:xid relacl:text[] reloptions:text[] relpartbound:text",
         classes),
     relation(1249, "pg_attribute",
-        "attrelid:oid attname:name atttypid:oid attstattarget:int4 attlen:int2 attnum:int2 attndims:int4 attcacheoff:int4 \
-         atttypmod:int4 attbyval:bool attalign:\"char\" attstorage:\"char\" attcompression:\"char\" attnotnull:bool \
+        "attrelid:oid attname:name atttypid:oid attlen:int2 attnum:int2 atttypmod:int4 attndims:int2 \
+         attbyval:bool attalign:\"char\" attstorage:\"char\" attcompression:\"char\" attnotnull:bool \
          atthasdef:bool atthasmissing:bool attidentity:\"char\" attgenerated:\"char\" attisdropped:bool attislocal:bool \
-         attinhcount:int4 attcollation:oid attacl:text[] attoptions:text[] attfdwoptions:text[] attmissingval:text[]",
+         attinhcount:int2 attcollation:oid attstattarget:int2 attacl:text[] attoptions:text[] attfdwoptions:text[] attmissingval:text[]",
         |d| d.all_attributes().map(|(of, number, a)| row![
-            of.oid, a.name, a.ty.oid(), d.statistics_target(of, number), a.ty.length(), number, i32::from(a.ty.element().is_some()), -1,
-            a.modifier.code(), is_by_value(a.ty), alignment(a.ty), d.tuned_column(of, number, tuning::STORAGE).unwrap_or(storage(a.ty)),
+            of.oid, a.name, a.ty.oid(), a.ty.length(), number, a.modifier.code(), i32::from(a.ty.element().is_some()),
+            is_by_value(a.ty), alignment(a.ty), d.tuned_column(of, number, tuning::STORAGE).unwrap_or(storage(a.ty)),
             d.tuned_column(of, number, tuning::COMPRESSION).unwrap_or(""), a.not_null,
-            a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| if a.is_virtual { "v" } else { "s" }), false, !is_inherited(of), i32::from(is_inherited(of)), a.collation_oid(), d.column_rights(of, &a.name).and_then(|rights| d.acl_of(rights)), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
+            a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| if a.is_virtual { "v" } else { "s" }), false, !is_inherited(of), i32::from(is_inherited(of)), a.collation_oid(), d.statistics_target(of, number), d.column_rights(of, &a.name).and_then(|rights| d.acl_of(rights)), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
         ]).chain(super::system_columns::rows(d)).collect()),
     relation(PG_ATTRDEF, "pg_attrdef", "oid:oid adrelid:oid adnum:int2 adbin:text",
         |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.held_default(a)?])).collect()),
@@ -117,20 +117,20 @@ pub(super) const RELATIONS: &[Declaration] = &[
         dependencies),
     relation(PG_DATABASE, "pg_database",
         "oid:oid datname:name datdba:oid encoding:int4 datlocprovider:\"char\" datistemplate:bool datallowconn:bool \
-         datconnlimit:int4 datfrozenxid:xid datminmxid:xid dattablespace:oid datcollate:text datctype:text daticulocale:text \
-         datcollversion:text datacl:text[]",
+         dathasloginevt:bool datconnlimit:int4 datfrozenxid:xid datminmxid:xid dattablespace:oid datcollate:text datctype:text datlocale:text \
+         daticurules:text datcollversion:text datacl:text[]",
         |d| d.objects.databases()
             .map(|of| (of, d.objects.database_collation(&of.name.database).and_then(|of| of.locale.icu_name())))
             .map(|(of, locale)| (of, locale, d.objects.libc_locales(&of.name.database)))
             .map(|(of, locale, [collate, ctype])| row![
                 of.oid, of.name.database, of.rights.owner, UTF8, if locale.is_some() { "i" } else { "c" }, of.config.is_template,
-                !of.config.refuses_connections, super::roles::connection_limit(of), Xid::FROZEN, Xid::FROZEN, DEFAULT_TABLESPACE,
-                collate, ctype, locale, (), d.acl(of.oid),
+                !of.config.refuses_connections, false, super::roles::connection_limit(of), Xid::FROZEN, Xid::FROZEN, DEFAULT_TABLESPACE,
+                collate, ctype, locale, (), (), d.acl(of.oid),
             ]).collect()),
     relation(PG_AM, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"", index_methods::methods),
     relation(PG_COLLATION, "pg_collation",
         "oid:oid collname:name collnamespace:oid collowner:oid collprovider:\"char\" collisdeterministic:bool collencoding:int4 \
-         collcollate:text collctype:text colliculocale:text collversion:text",
+         collcollate:text collctype:text colllocale:text collicurules:text collversion:text",
         collations),
     relation(PG_OPCLASS, "pg_opclass",
         "oid:oid opcmethod:oid opcname:name opcnamespace:oid opcowner:oid opcfamily:oid opcintype:oid opcdefault:bool opckeytype:oid",
@@ -254,6 +254,7 @@ fn classes(d: &Directory) -> Rows {
             if is_shared(of) { GLOBAL_TABLESPACE } else { 0 },
             i32::from(of.letter() == "S"),
             analyzed_rows(d, of).unwrap_or(-1.0),
+            0,
             0,
             0,
             of.is_indexed(),

@@ -25,7 +25,7 @@ pub fn is_system_column(column: &Datum) -> bool {
 pub(super) fn rows(d: &Directory) -> impl Iterator<Item = Vec<Datum>> {
     let stored = d.relations().filter(|of| matches!(of.letter(), "r" | "m" | "S"));
     stored.flat_map(|of| ALL.map(|(number, name, ty, length)| row![
-        of.oid, name, ty, 0, length, number, 0, -1, -1, length == 4, if length == 4 { "i" } else { "s" }, "p", "", true, false, false,
-        "", "", false, true, 0, 0, (), (), (), (),
+        of.oid, name, ty, length, number, -1, 0, length == 4, if length == 4 { "i" } else { "s" }, "p", "", true, false, false,
+        "", "", false, true, 0, 0, (), (), (), (), (),
     ]))
 }

@@ -16,12 +16,12 @@ use super::shown::Style;
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
     relation(3381, "pg_statistic_ext",
-        "oid:oid stxrelid:oid stxname:name stxnamespace:oid stxowner:oid stxstattarget:int4 stxkeys:int2vector \
+        "oid:oid stxrelid:oid stxname:name stxnamespace:oid stxowner:oid stxkeys:int2vector stxstattarget:int2 \
          stxkind:\"char\"[] stxexprs:text",
         |d| d.statistics_objects().map(|of| row![
-            of.oid, of.relation.oid, of.name.name, d.schema_oid(&of.name), d.owner(of.relation.oid), of.object.target,
+            of.oid, of.relation.oid, of.name.name, d.schema_oid(&of.name), d.owner(of.relation.oid),
             Datum::vector(Type::Int2Vector, of.columns().map(|(number, _)| number as i64)),
-            of.kinds(),
+            Some(of.object.target).filter(|target| *target >= 0), of.kinds(),
             Some(of.expressions().join(", ")).filter(|text| !text.is_empty()),
         ]).collect()),
     // ANALYZE measures single columns only, so these three have no figures.
@@ -121,11 +121,11 @@ impl Directory {
         }
     }
 
-    /// `attstattarget`.
-    pub(super) fn statistics_target(&self, of: &Relation, number: usize) -> i32 {
+    /// `attstattarget`, which is null for the default.
+    pub(super) fn statistics_target(&self, of: &Relation, number: usize) -> Option<i32> {
         self.tuned_column(of, number, tuning::STATISTICS)
             .and_then(|text| text.parse().ok())
-            .unwrap_or(-1)
+            .filter(|target| *target >= 0)
     }
 
     /// `relpersistence`. An index and an owned sequence follow their table.

@@ -61,7 +61,7 @@ pub(super) const ALL: &[ValuelessType] = &[
     base([604, 1027, 0], "polygon", -1, "Gdx", ("poly_", [347, 348, 2486, 2487])),
     base([628, 629, 701], "line", 24, "Gdp", ("line_", [1490, 1491, 2488, 2489])),
     base([718, 719, 0], "circle", 24, "Gdp", ("circle_", [1450, 1451, 2490, 2491])),
-    base([1033, 1034, 0], "aclitem", 12, "Uip", ("aclitem", [1031, 1032, 0, 0])),
+    base([1033, 1034, 0], "aclitem", 16, "Udp", ("aclitem", [1031, 1032, 0, 0])),
     base([2970, 2949, 0], "txid_snapshot", -1, "Udx", ("txid_snapshot_", [2939, 2940, 2941, 2942])),
     base([3361, 0, 0], "pg_ndistinct", -1, "Zix", ("pg_ndistinct_", [3355, 3356, 3357, 3358])),
     base([3402, 0, 0], "pg_dependencies", -1, "Zix", ("pg_dependencies_", [3404, 3405, 3406, 3407])),

@@ -3,7 +3,7 @@
 use aurora_datum::{
     Coercion, Context, Datum, Error, Field, Modifier, SqlState, apply_modifier, quoted, truncated,
 };
-use aurora_engine::{DisplayCell, EngineError};
+use aurora_engine::{DisplayCell, EngineError, ReferenceAction};
 use aurora_page::ValueError;
 use aurora_sql_catalog::partitions::BOUND_CHECK;
 use aurora_sql_catalog::{
@@ -12,6 +12,8 @@ use aurora_sql_catalog::{
 use aurora_sql_syntax::overloads::without_marks;
 
 use super::directory::{Attribute, Directory};
+
+const RESTRICT_VIOLATION: SqlState = SqlState("23001");
 
 /// What an error has in place of the values that its session may not read.
 pub const HIDDEN: &str = "(hidden)";
@@ -122,7 +124,10 @@ pub fn in_postgres_words(
             else {
                 return error;
             };
-            let error = error.with(Field::Message, theirs.message());
+            let mut error = error.with(Field::Message, theirs.message());
+            if theirs.state() == RESTRICT_VIOLATION {
+                error = error.with_state(RESTRICT_VIOLATION);
+            }
             return theirs
                 .fields()
                 .fold(error, |error, (field, text)| match field {
@@ -232,27 +237,53 @@ impl Directory {
                         .to_owned(),
                     false => format!("Key {key}is not present in table \"{parent}\"."),
                 };
-                foreign_key_violation(message, table, constraint).with_detail(detail)
+                foreign_key_violation(
+                    Error::new(SqlState::FOREIGN_KEY_VIOLATION, message),
+                    table,
+                    constraint,
+                )
+                .with_detail(detail)
             }
             E::ParentReferenced {
                 table,
                 constraint,
                 parent,
                 parts,
+                is_update,
                 ..
             } => {
+                let (state, rule, still) = match self.restricts(table, constraint, *is_update) {
+                    true => (RESTRICT_VIOLATION, "RESTRICT setting of ", ""),
+                    false => (SqlState::FOREIGN_KEY_VIOLATION, "", "still "),
+                };
                 let constraint = constraint_name(constraint);
                 let (name, parent) = (short_name(table), short_name(parent));
                 let message = format!(
-                    "update or delete on table \"{parent}\" violates foreign key constraint \"{constraint}\" on table \"{name}\""
+                    "update or delete on table \"{parent}\" violates {rule}foreign key constraint \"{constraint}\" on table \"{name}\""
                 );
                 let names = self.referred_names(table, constraint, parts);
                 let key = self.key_text(table, names.unwrap_or_default(), parts);
-                foreign_key_violation(message, table, constraint).with_detail(format!(
-                    "Key {key}is still referenced from table \"{name}\"."
-                ))
+                foreign_key_violation(Error::new(state, message), table, constraint).with_detail(
+                    format!("Key {key}is {still}referenced from table \"{name}\"."),
+                )
             }
             _ => return None,
+        })
+    }
+
+    /// Whether a foreign key has the action RESTRICT for an update of its parent, or else for a delete.
+    fn restricts(&self, table: &str, name: &str, is_update: bool) -> bool {
+        let mut keys = self
+            .table(table)
+            .into_iter()
+            .flat_map(|(_, of)| of.references.iter());
+        keys.find(|key| key.def.name == name).is_some_and(|key| {
+            let action = if is_update {
+                key.def.on_update
+            } else {
+                key.def.on_delete
+            };
+            action == ReferenceAction::Restrict
         })
     }
 
@@ -397,9 +428,8 @@ impl Directory {
     }
 }
 
-fn foreign_key_violation(message: String, table: &str, constraint: &str) -> Error {
-    about_table(Error::new(SqlState::FOREIGN_KEY_VIOLATION, message), table)
-        .with(Field::Constraint, constraint)
+fn foreign_key_violation(error: Error, table: &str, constraint: &str) -> Error {
+    about_table(error, table).with(Field::Constraint, constraint)
 }
 
 /// The values of a key that the engine shows as `(1, "a")`. A long text has `...` in place of its end and its quote.

@@ -436,7 +436,7 @@ impl Binder<'_> {
             }
             ("current_timestamp", []) => self.call("now", Vec::new())?,
             ("version", []) => text_constant(concat!(
-                "PostgreSQL 15.0 (aurora-engine ",
+                "PostgreSQL 18.0 (aurora-engine ",
                 env!("CARGO_PKG_VERSION"),
                 ")"
             )),

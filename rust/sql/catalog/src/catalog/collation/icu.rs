@@ -47,6 +47,11 @@ pub(super) fn language_tag(locale: &str) -> String {
     words.join("-")
 }
 
+/// The usual spelling of a language tag, such as `de-DE-u-kn` for `de-de-u-kn-true`.
+pub(super) fn canonical(tag: String) -> String {
+    Locale::try_from_str(&tag).map_or(tag, |locale| locale.to_string())
+}
+
 /// The collator of a language tag.
 pub fn collator(tag: &str) -> Result<Collator> {
     CACHED.with_borrow_mut(|cached| {

@@ -19,7 +19,12 @@ use super::objects::{Object, ObjectBody, Objects};
 
 const DEFAULT_OID: u32 = 100;
 const DEFAULT_NAME: &str = "default";
-/// PostgreSQL does not fix the OIDs of the collations after the first three.
+/// More collations with a fixed OID, each with its locale and whether that is one of ICU.
+const FIXED: [(u32, &str, &str, bool); 2] = [
+    (811, "pg_c_utf8", "C.UTF-8", false),
+    (963, "unicode", "und", true),
+];
+/// PostgreSQL does not fix the OIDs of the other collations after the first three.
 const FIRST_UNFIXED_OID: u32 = 12_340;
 
 /// How a collation compares text.
@@ -91,9 +96,9 @@ impl Locale {
         }
     }
 
-    /// Its name, if it was declared with the provider `icu`.
-    pub fn icu_name(&self) -> Option<&str> {
-        (self.is_icu && self.libc.is_none()).then_some(&self.name)
+    /// Its name in the catalog, if it was declared with the provider `icu`.
+    pub fn icu_name(&self) -> Option<String> {
+        (self.is_icu && self.libc.is_none()).then(|| icu::canonical(self.tag()))
     }
 
     /// Its language tag.
@@ -165,7 +170,18 @@ static PREDEFINED: LazyLock<Vec<TextCollation>> = LazyLock::new(|| {
         .into_iter()
         .chain(FIRST_UNFIXED_OID..);
     let collation = |((name, locale), oid)| TextCollation { oid, name, locale };
-    all.zip(oids).map(collation).collect()
+    let fixed = FIXED.map(|(oid, name, locale, is_icu)| {
+        let locale = Locale {
+            name: locale.to_owned(),
+            is_icu,
+            is_deterministic: true,
+            libc: None,
+        };
+        ((name.to_owned(), locale), oid)
+    });
+    // The last one has the highest OID.
+    let all = fixed.into_iter().chain(all.zip(oids));
+    all.map(collation).collect()
 });
 
 /// Expressions copy their collation freely, so each one that the process has seen stays in memory.
@@ -209,6 +225,11 @@ impl TextCollation {
 
     pub fn is_predefined(&self) -> bool {
         PREDEFINED.last().is_some_and(|last| self.oid <= last.oid)
+    }
+
+    /// Whether PostgreSQL has it from the provider `builtin`.
+    pub fn is_builtin(&self) -> bool {
+        self.is_predefined() && matches!(self.name.as_str(), "pg_c_utf8" | "ucs_basic")
     }
 
     /// The text that a table stores for it.

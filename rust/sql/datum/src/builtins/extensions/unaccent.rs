@@ -1,4 +1,5 @@
-//! The extension `unaccent`. It maps each character as PostgreSQL 15's default dictionary does.
+//! The extension `unaccent`. It maps each character as PostgreSQL 15's default dictionary does, because
+//! indexes store the results.
 
 use std::sync::LazyLock;
 

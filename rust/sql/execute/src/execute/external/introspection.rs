@@ -71,12 +71,7 @@ fn items(array: &Datum) -> &[Datum] {
 
 /// Each item of an array with its number, counted from 1.
 fn numbered_items(_: &mut Env<'_, '_>, a: &[Datum]) -> Result<Vec<Vec<Datum>>> {
-    let values = match &a[0] {
-        // It takes one subscript, which finds nothing in an array of several dimensions.
-        Datum::Array(array) if array.bounds().len() > 1 => vec![Datum::Null; array.bounds()[0].1],
-        array => items(array).to_vec(),
-    };
-    let numbered = values.into_iter().zip(1..);
+    let numbered = items(&a[0]).iter().cloned().zip(1..);
     Ok(numbered
         .map(|(item, n)| vec![item, Datum::Int(n)])
         .collect())

@@ -16,7 +16,7 @@ use aurora_sql_system::client::{Activity, Counted, Event, StatementKey, is_stand
 use aurora_sql_system::{Directory, Locks, RESET_TARGETS, RelationKind, Rows};
 use rustc_hash::FxHashSet;
 
-use super::call::{Scalar, integer, oid, text};
+use super::call::{Scalar, flag, integer, oid, text};
 use super::cluster::ask;
 use crate::execute::env::Env;
 
@@ -41,12 +41,18 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_stat_clear_snapshot pg_stat_force_next_flush() text volatile", |_, _| Ok(Datum::text(""))),
     ("pg_stat_reset() text volatile", |env, _| reset(env, None)),
     ("pg_stat_reset_single_table_counters(oid) text volatile", |env, a| reset(env, Some(oid(&a[0])))),
-    ("pg_stat_reset_shared(text) text volatile", reset_shared),
+    ("pg_stat_reset_shared(target:text?) text volatile nulls", reset_shared),
     // The views of these have no rows.
     ("pg_stat_reset_single_function_counters(oid) text volatile", |env, _| reset_nothing(env)),
     ("pg_stat_reset_subscription_stats(oid) text volatile nulls", |env, _| reset_nothing(env)),
-    ("pg_stat_reset_slru pg_stat_reset_replication_slot(text) text volatile nulls", |env, _| reset_nothing(env)),
-    ("aurora_stat_statements_reset(oid?, oid?, int8?) text volatile", reset_statements),
+    ("pg_stat_reset_slru(target:text?) text volatile nulls", |env, _| reset_nothing(env)),
+    ("pg_stat_reset_replication_slot(text) text volatile nulls", |env, _| reset_nothing(env)),
+    // A dump with statistics calls these. The planner has its own figures, so they set nothing and say so.
+    ("pg_restore_relation_stats pg_restore_attribute_stats(any...) bool volatile nulls", |_, _| Ok(Datum::Bool(false))),
+    ("pg_numa_available() bool stable", |_, _| Ok(Datum::Bool(false))),
+    ("aurora_stat_statements_reset(oid, oid, int8, bool) timestamptz volatile", reset_statements),
+    // Version 1.10 of the extension calls it.
+    ("aurora_stat_statements_reset(oid?, oid?, int8?) text volatile", |env, a| reset_statements(env, a).map(|_| Datum::text(""))),
     ("current_query() text volatile", |env, _| env.run.settings.activity().and_then(Activity::whole_query).map(Datum::text).ok_or_else(|| {
         Error::unsupported("current_query() without a server, or in a statement of more than 1,020 bytes,")
     })),
@@ -307,21 +313,26 @@ fn reset_nothing(env: &Env<'_, '_>) -> Result<Datum> {
 
 fn reset_shared(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     env.require_superuser("resetting statistics")?;
-    let name = text(&a[0]);
-    let Some(target) = RESET_TARGETS.into_iter().find(|known| *known == name) else {
+    let name = a.first().filter(|of| !of.is_null()).map(text);
+    if let Some(name) = name.filter(|name| !RESET_TARGETS.contains(name)) {
         let message = format!("unrecognized reset target: \"{name}\"");
         return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
             .with_hint(format!("use {}", RESET_TARGETS.join(" or "))));
-    };
+    }
     if let Some(counters) = env.run.settings.counters() {
         let now_us = env.run.context.statement_us.cast_unsigned();
-        counters.retain(&|of| *of != Counted::Shared(target));
-        counters.set(Counted::Shared(target), Event::ResetTime, now_us);
+        for target in RESET_TARGETS {
+            if name.is_none_or(|name| name == target) {
+                counters.retain(&|of| *of != Counted::Shared(target));
+                counters.set(Counted::Shared(target), Event::ResetTime, now_us);
+            }
+        }
     }
     Ok(Datum::text(""))
 }
 
-/// Removes the statistics of the statements with a role, a database and a query id. 0 stands for any.
+/// Removes the statistics of the statements with a role, a database and a query id. 0 stands for any. A fourth argument of
+/// true resets only their least and greatest times.
 fn reset_statements(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     env.require_superuser("resetting statistics")?;
     let [user, database, query_id] = [0, 1, 2].map(|at| a.get(at).map_or(0, integer));
@@ -332,10 +343,13 @@ fn reset_statements(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
             && (database == 0 || name == Some(&key.database))
             && (query_id == 0 || key.query_id == query_id)
     };
-    if let Some(all) = env.run.settings.statement_stats() {
-        all.reset(&is_named);
+    let now_us = aurora_runtime::wall_us();
+    match (env.run.settings.statement_stats(), flag(a.get(3))) {
+        (Some(all), Some(true)) => all.reset_extremes(&is_named, now_us),
+        (Some(all), _) => all.reset(&is_named, now_us),
+        (None, _) => {}
     }
-    Ok(Datum::text(""))
+    Ok(Datum::TimestampTz(now_us))
 }
 
 impl<'a, 'p: 'a> Env<'a, 'p> {

@@ -91,7 +91,12 @@ pub(super) fn relation_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
         return Ok(oid);
     }
     let (parts, objects, path) = (parts_of(name)?, env.objects()?, &env.run.settings.path);
-    objects.check_schema(path, &parts)?;
+    objects
+        .check_schema(path, &parts)
+        .map_err(|error| match error.state() {
+            SqlState::INVALID_SCHEMA_NAME => no_relation(&parts.join(".")),
+            _ => error,
+        })?;
     // `nextval` is called often. In the first schema that can hold it, nothing hides a sequence.
     let candidates = objects.candidates(path, &parts)?;
     let first = candidates.iter().find(|name| {

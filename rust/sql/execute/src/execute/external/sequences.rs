@@ -43,6 +43,15 @@ pub(super) const SETS: &[(&str, Set)] = &[
         let (last, is_called) = state(env, sequence, &table)?;
         Ok(vec![vec![Datum::Int(last), Datum::Int(0), Datum::Bool(is_called)]])
     }),
+    // A dump calls it for all sequences at once, so one that the role cannot read gives nulls.
+    ("pg_get_sequence_data(regclass) last_value:int8 is_called:bool volatile", |env, a| {
+        let found = match find(env, &a[0], Privileges::SELECT) {
+            Err(error) if matches!(error.state(), SqlState::INSUFFICIENT_PRIVILEGE | SqlState::UNDEFINED_TABLE | SqlState::WRONG_OBJECT_TYPE) => None,
+            found => Some(found?),
+        };
+        let found = found.map(|(sequence, table)| state(env, sequence, &table)).transpose()?;
+        Ok(vec![found.map_or(vec![Datum::Null; 2], |(last, is_called)| vec![Datum::Int(last), Datum::Bool(is_called)])])
+    }),
     ("pg_sequence_parameters(oid) start_value:int8 minimum_value:int8 maximum_value:int8 increment:int8 cycle_option:bool \
       cache_size:int8 data_type:oid stable", |env, a| {
         let of = counter_of(oid(&a[0]), &*env.objects()?, || env.directory())?.sequence;

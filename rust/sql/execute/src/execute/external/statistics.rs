@@ -26,16 +26,22 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_stat_get_xact_blocks_fetched(oid) int8 volatile", |env, a| pending(env, a, all_pages)),
     ("pg_stat_get_xact_blocks_hit(oid) int8 volatile", |env, a| pending(env, a, |all, of| all.pages(of, Event::PageHit))),
     ("pg_stat_get_xact_tuples_hot_updated(oid) int8 volatile", |env, a| of_row(env, a, "pg_stat_xact_all_tables", "n_tup_hot_upd")),
+    ("pg_stat_get_xact_tuples_newpage_updated(oid) int8 volatile", |env, a| of_row(env, a, "pg_stat_xact_all_tables", "n_tup_newpage_upd")),
+    ("pg_stat_get_lastscan(oid) timestamptz stable", |env, a| Ok(match count(env, a, Settings::totals, |all, of| all.scan_time(of))? {
+        Datum::Int(us @ 1..) => Datum::TimestampTz(us),
+        _ => Datum::Null,
+    })),
     // Calls are not counted, as in PostgreSQL without `track_functions`, and no statistics are cached.
     ("pg_stat_get_function_calls pg_stat_get_xact_function_calls(oid) int8 stable", |_, _| Ok(Datum::Null)),
     ("pg_stat_get_function_total_time pg_stat_get_function_self_time pg_stat_get_xact_function_total_time \
       pg_stat_get_xact_function_self_time(oid) float8 stable", |_, _| Ok(Datum::Null)),
     ("pg_stat_get_snapshot_timestamp() timestamptz stable", |_, _| Ok(Datum::Null)),
-    ("pg_stat_have_stats(text, oid, oid) bool volatile", has_statistics),
+    ("pg_stat_have_stats(text, oid, int8) bool volatile", has_statistics),
     ("pg_stat_get_tuples_inserted(oid) int8 stable", |env, a| of_table(env, a, "n_tup_ins")),
     ("pg_stat_get_tuples_updated(oid) int8 stable", |env, a| of_table(env, a, "n_tup_upd")),
     ("pg_stat_get_tuples_deleted(oid) int8 stable", |env, a| of_table(env, a, "n_tup_del")),
     ("pg_stat_get_tuples_hot_updated(oid) int8 stable", |env, a| of_table(env, a, "n_tup_hot_upd")),
+    ("pg_stat_get_tuples_newpage_updated(oid) int8 stable", |env, a| of_table(env, a, "n_tup_newpage_upd")),
     ("pg_stat_get_live_tuples(oid) int8 stable", |env, a| of_table(env, a, "n_live_tup")),
     ("pg_stat_get_dead_tuples(oid) int8 stable", |env, a| of_table(env, a, "n_dead_tup")),
     ("pg_stat_get_mod_since_analyze(oid) int8 stable", |env, a| of_table(env, a, "n_mod_since_analyze")),
@@ -48,6 +54,10 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_stat_get_analyze_count(oid) int8 stable", |env, a| of_table(env, a, "analyze_count")),
     ("pg_stat_get_last_autoanalyze_time(oid) timestamptz stable", |env, a| of_table(env, a, "last_autoanalyze")),
     ("pg_stat_get_autoanalyze_count(oid) int8 stable", |env, a| of_table(env, a, "autoanalyze_count")),
+    ("pg_stat_get_total_vacuum_time(oid) float8 stable", |env, a| of_table(env, a, "total_vacuum_time")),
+    ("pg_stat_get_total_autovacuum_time(oid) float8 stable", |env, a| of_table(env, a, "total_autovacuum_time")),
+    ("pg_stat_get_total_analyze_time(oid) float8 stable", |env, a| of_table(env, a, "total_analyze_time")),
+    ("pg_stat_get_total_autoanalyze_time(oid) float8 stable", |env, a| of_table(env, a, "total_autoanalyze_time")),
     ("pg_stat_get_db_numbackends(oid) int4 stable", |env, a| of_database(env, a, "numbackends")),
     ("pg_stat_get_db_xact_commit(oid) int8 stable", |env, a| of_database(env, a, "xact_commit")),
     ("pg_stat_get_db_xact_rollback(oid) int8 stable", |env, a| of_database(env, a, "xact_rollback")),
@@ -73,24 +83,31 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_stat_get_db_sessions_abandoned(oid) int8 stable", |env, a| of_database(env, a, "sessions_abandoned")),
     ("pg_stat_get_db_sessions_fatal(oid) int8 stable", |env, a| of_database(env, a, "sessions_fatal")),
     ("pg_stat_get_db_sessions_killed(oid) int8 stable", |env, a| of_database(env, a, "sessions_killed")),
+    ("pg_stat_get_db_parallel_workers_to_launch(oid) int8 stable", |env, a| of_database(env, a, "parallel_workers_to_launch")),
+    ("pg_stat_get_db_parallel_workers_launched(oid) int8 stable", |env, a| of_database(env, a, "parallel_workers_launched")),
     ("pg_stat_get_db_blocks_fetched(oid) int8 stable",
         |env, a| Ok(Datum::Int(integer(&of_database(env, a, "blks_hit")?) + integer(&of_database(env, a, "blks_read")?)))),
     ("pg_stat_get_db_conflict_tablespace(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_tablespace")),
     ("pg_stat_get_db_conflict_lock(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_lock")),
     ("pg_stat_get_db_conflict_snapshot(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_snapshot")),
+    ("pg_stat_get_db_conflict_logicalslot(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_active_logicalslot")),
     ("pg_stat_get_db_conflict_bufferpin(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_bufferpin")),
     ("pg_stat_get_db_conflict_startup_deadlock(oid) int8 stable", |env, a| of_row(env, a, "pg_stat_database_conflicts", "confl_deadlock")),
-    ("pg_stat_get_bgwriter_timed_checkpoints() int8 stable", |env, _| of_bgwriter(env, "checkpoints_timed")),
-    ("pg_stat_get_bgwriter_requested_checkpoints() int8 stable", |env, _| of_bgwriter(env, "checkpoints_req")),
-    ("pg_stat_get_checkpoint_write_time() float8 stable", |env, _| of_bgwriter(env, "checkpoint_write_time")),
-    ("pg_stat_get_checkpoint_sync_time() float8 stable", |env, _| of_bgwriter(env, "checkpoint_sync_time")),
-    ("pg_stat_get_bgwriter_buf_written_checkpoints() int8 stable", |env, _| of_bgwriter(env, "buffers_checkpoint")),
     ("pg_stat_get_bgwriter_buf_written_clean() int8 stable", |env, _| of_bgwriter(env, "buffers_clean")),
     ("pg_stat_get_bgwriter_maxwritten_clean() int8 stable", |env, _| of_bgwriter(env, "maxwritten_clean")),
-    ("pg_stat_get_buf_written_backend() int8 stable", |env, _| of_bgwriter(env, "buffers_backend")),
-    ("pg_stat_get_buf_fsync_backend() int8 stable", |env, _| of_bgwriter(env, "buffers_backend_fsync")),
     ("pg_stat_get_buf_alloc() int8 stable", |env, _| of_bgwriter(env, "buffers_alloc")),
     ("pg_stat_get_bgwriter_stat_reset_time() timestamptz stable", |env, _| of_bgwriter(env, "stats_reset")),
+    ("pg_stat_get_checkpointer_num_timed() int8 stable", |env, _| of_checkpointer(env, "num_timed")),
+    ("pg_stat_get_checkpointer_num_requested() int8 stable", |env, _| of_checkpointer(env, "num_requested")),
+    ("pg_stat_get_checkpointer_num_performed() int8 stable", |env, _| of_checkpointer(env, "num_done")),
+    ("pg_stat_get_checkpointer_restartpoints_timed() int8 stable", |env, _| of_checkpointer(env, "restartpoints_timed")),
+    ("pg_stat_get_checkpointer_restartpoints_requested() int8 stable", |env, _| of_checkpointer(env, "restartpoints_req")),
+    ("pg_stat_get_checkpointer_restartpoints_performed() int8 stable", |env, _| of_checkpointer(env, "restartpoints_done")),
+    ("pg_stat_get_checkpointer_write_time() float8 stable", |env, _| of_checkpointer(env, "write_time")),
+    ("pg_stat_get_checkpointer_sync_time() float8 stable", |env, _| of_checkpointer(env, "sync_time")),
+    ("pg_stat_get_checkpointer_buffers_written() int8 stable", |env, _| of_checkpointer(env, "buffers_written")),
+    ("pg_stat_get_checkpointer_slru_written() int8 stable", |env, _| of_checkpointer(env, "slru_written")),
+    ("pg_stat_get_checkpointer_stat_reset_time() timestamptz stable", |env, _| of_checkpointer(env, "stats_reset")),
     ("pg_stat_get_backend_client_addr(int4) inet stable", |env, a| of_connection(env, a, "client_addr").map(|of| inet_of(&of))),
     ("pg_stat_get_backend_pid(int4) int4 stable", |env, a| of_connection(env, a, "pid")),
     ("pg_stat_get_backend_dbid(int4) oid stable", |env, a| of_connection(env, a, "datid")),
@@ -174,7 +191,15 @@ fn of_database(env: &mut Env<'_, '_>, a: &[Datum], column: &str) -> Result<Datum
 }
 
 fn of_bgwriter(env: &mut Env<'_, '_>, column: &str) -> Result<Datum> {
-    let mut rows = select(&*env.directory()?, "pg_stat_bgwriter", [column]);
+    of_only_row(env, "pg_stat_bgwriter", column)
+}
+
+fn of_checkpointer(env: &mut Env<'_, '_>, column: &str) -> Result<Datum> {
+    of_only_row(env, "pg_stat_checkpointer", column)
+}
+
+fn of_only_row(env: &mut Env<'_, '_>, view: &str, column: &str) -> Result<Datum> {
+    let mut rows = select(&*env.directory()?, view, [column]);
     Ok(rows.pop().map_or(Datum::Null, |[value]| value))
 }
 
@@ -185,13 +210,13 @@ fn has_statistics(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let database = d.objects.databases().find(|of| of.oid == oid(&a[1]));
     Ok(Datum::Bool(
         match text(&a[0]).to_ascii_lowercase().as_str() {
-            "archiver" | "bgwriter" | "checkpointer" | "slru" | "wal" => true,
+            "archiver" | "bgwriter" | "checkpointer" | "io" | "slru" | "wal" => true,
             "database" => database.is_some() && oid(&a[2]) == 0,
             "relation" => {
                 database.is_some_and(|of| of.name.database == d.database())
                     && d.counted(oid(&a[2])).is_some()
             }
-            "function" | "replslot" | "subscription" => false,
+            "backend" | "function" | "replslot" | "subscription" => false,
             other => {
                 let message = format!("invalid statistics kind: \"{other}\"");
                 return fail(SqlState::INVALID_PARAMETER_VALUE, message);

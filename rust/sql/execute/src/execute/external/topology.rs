@@ -14,7 +14,7 @@ use crate::execute::env::Env;
 /// The `session_id` by which Amazon Aurora marks a writer.
 const WRITER_SESSION: &str = "MASTER_SESSION_ID";
 /// The formats of the control file and of the catalog in the version of PostgreSQL that the engine reports.
-const FORMAT_VERSIONS: [i64; 2] = [1300, 202_209_061];
+const FORMAT_VERSIONS: [i64; 2] = [1800, 202_506_291];
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[

@@ -29,24 +29,27 @@ pub(super) const VIEWS: &[(&str, Set)] = views! {
     anyone "pg_cursor" "pg_cursors"
         "name:text statement:text is_holdable:bool is_binary:bool is_scrollable:bool creation_time:timestamptz";
     watcher "pg_get_backend_memory_contexts" "pg_backend_memory_contexts"
-        "name:text ident:text parent:text level:int4 total_bytes:int8 total_nblocks:int8 free_bytes:int8 free_chunks:int8 \
+        "name:text ident:text type:text level:int4 path:int4[] total_bytes:int8 total_nblocks:int8 free_bytes:int8 free_chunks:int8 \
         used_bytes:int8";
     anyone "pg_get_replication_slots" "pg_replication_slots"
         "slot_name:name plugin:name slot_type:text datoid:oid temporary:bool active:bool active_pid:int4 xmin:xid \
-        catalog_xmin:xid restart_lsn:pg_lsn confirmed_flush_lsn:pg_lsn wal_status:text safe_wal_size:int8 two_phase:bool";
+        catalog_xmin:xid restart_lsn:pg_lsn confirmed_flush_lsn:pg_lsn wal_status:text safe_wal_size:int8 two_phase:bool \
+        two_phase_at:pg_lsn inactive_since:timestamptz conflicting:bool invalidation_reason:text failover:bool synced:bool";
     watcher "pg_get_shmem_allocations" "pg_shmem_allocations"
         "name:text off:int8 size:int8 allocated_size:int8";
+    anyone "pg_get_wait_events" "pg_wait_events"
+        "type:text name:text description:text";
     superuser "pg_hba_file_rules" "pg_hba_file_rules"
-        "line_number:int4 type:text database:text[] user_name:text[] address:text netmask:text auth_method:text \
+        "rule_number:int4 file_name:text line_number:int4 type:text database:text[] user_name:text[] address:text netmask:text auth_method:text \
         options:text[] error:text";
     superuser "pg_ident_file_mappings" "pg_ident_file_mappings"
-        "line_number:int4 map_name:text sys_name:text pg_username:text error:text";
+        "map_number:int4 file_name:text line_number:int4 map_name:text sys_name:text pg_username:text error:text";
     anyone "pg_lock_status" "pg_locks"
         "locktype:text database:oid relation:oid page:int4 tuple:int2 virtualxid:text transactionid:xid classid:oid \
         objid:oid objsubid:int2 virtualtransaction:text pid:int4 mode:text granted:bool fastpath:bool waitstart:timestamptz";
     anyone "pg_prepared_statement" "pg_prepared_statements"
-        "name:text statement:text prepare_time:timestamptz parameter_types:regtype[] from_sql:bool generic_plans:int8 \
-        custom_plans:int8";
+        "name:text statement:text prepare_time:timestamptz parameter_types:regtype[] result_types:regtype[] from_sql:bool \
+        generic_plans:int8 custom_plans:int8";
     anyone "pg_prepared_xact" "pg_prepared_xacts"
         "transaction:xid gid:text prepared:timestamptz ownerid:oid dbid:oid";
     superuser "pg_show_all_file_settings" "pg_file_settings"
@@ -56,6 +59,10 @@ pub(super) const VIEWS: &[(&str, Set)] = views! {
     anyone "pg_stat_get_archiver" "pg_stat_archiver"
         "archived_count:int8 last_archived_wal:text last_archived_time:timestamptz failed_count:int8 last_failed_wal:text \
         last_failed_time:timestamptz stats_reset:timestamptz";
+    anyone "pg_stat_get_io" "pg_stat_io"
+        "backend_type:text object:text context:text reads:int8 read_bytes:numeric read_time:float8 writes:int8 \
+        write_bytes:numeric write_time:float8 writebacks:int8 writeback_time:float8 extends:int8 extend_bytes:numeric \
+        extend_time:float8 hits:int8 evictions:int8 reuses:int8 fsyncs:int8 fsync_time:float8 stats_reset:timestamptz";
     anyone "pg_stat_get_recovery_prefetch" "pg_stat_recovery_prefetch"
         "stats_reset:timestamptz prefetch:int8 hit:int8 skip_init:int8 skip_new:int8 skip_fpw:int8 skip_rep:int8 \
         wal_distance:int4 block_distance:int4 io_depth:int4";
@@ -63,12 +70,11 @@ pub(super) const VIEWS: &[(&str, Set)] = views! {
         "name:text blks_zeroed:int8 blks_hit:int8 blks_read:int8 blks_written:int8 blks_exists:int8 flushes:int8 \
         truncates:int8 stats_reset:timestamptz";
     anyone "pg_stat_get_wal" "pg_stat_wal"
-        "wal_records:int8 wal_fpi:int8 wal_bytes:numeric wal_buffers_full:int8 wal_write:int8 wal_sync:int8 \
-        wal_write_time:float8 wal_sync_time:float8 stats_reset:timestamptz";
+        "wal_records:int8 wal_fpi:int8 wal_bytes:numeric wal_buffers_full:int8 stats_reset:timestamptz";
     anyone "pg_stat_get_wal_senders" "pg_stat_replication"
         "pid:int4 state:text sent_lsn:pg_lsn write_lsn:pg_lsn flush_lsn:pg_lsn replay_lsn:pg_lsn write_lag:interval \
         flush_lag:interval replay_lag:interval sync_priority:int4 sync_state:text reply_time:timestamptz";
-    anyone "pg_timezone_abbrevs" "pg_timezone_abbrevs"
+    anyone "pg_timezone_abbrevs_abbrevs" "pg_timezone_abbrevs"
         "abbrev:text utc_offset:interval is_dst:bool";
     anyone "pg_timezone_names" "pg_timezone_names"
         "name:text abbrev:text utc_offset:interval is_dst:bool";
@@ -94,11 +100,11 @@ pub(super) const SETS: &[(&str, Set)] = &[
         xact_start:timestamptz query_start:timestamptz backend_start:timestamptz state_change:timestamptz client_addr:inet \
         client_hostname:text client_port:int4 backend_xid:xid backend_xmin:xid backend_type:text ssl:bool sslversion:text \
         sslcipher:text sslbits:int4 ssl_client_dn:text ssl_client_serial:numeric ssl_issuer_dn:text gss_auth:bool \
-        gss_princ:text gss_enc:bool leader_pid:int4 query_id:int8 stable nulls", activity),
-    ("pg_stat_get_subscription(oid) subid:oid relid:oid pid:int4 received_lsn:pg_lsn last_msg_send_time:timestamptz last_msg_receipt_time:timestamptz \
-        latest_end_lsn:pg_lsn latest_end_time:timestamptz stable nulls", |env, a| {
-        let rows = read(env, "pg_stat_subscription", "subid relid pid received_lsn last_msg_send_time last_msg_receipt_time \
-            latest_end_lsn latest_end_time")?;
+        gss_princ:text gss_enc:bool gss_delegation:bool leader_pid:int4 query_id:int8 stable nulls", activity),
+    ("pg_stat_get_subscription(oid) subid:oid relid:oid pid:int4 leader_pid:int4 received_lsn:pg_lsn last_msg_send_time:timestamptz last_msg_receipt_time:timestamptz \
+        latest_end_lsn:pg_lsn latest_end_time:timestamptz worker_type:text stable nulls", |env, a| {
+        let rows = read(env, "pg_stat_subscription", "subid relid pid leader_pid received_lsn last_msg_send_time last_msg_receipt_time \
+            latest_end_lsn latest_end_time worker_type")?;
         Ok(rows.into_iter().filter(|row| a[0].is_null() || row[0] == a[0]).collect())
     }),
 ];
@@ -150,7 +156,7 @@ fn activity(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Rows> {
         ),
         (
             "pg_stat_gssapi",
-            "pid gss_authenticated principal encrypted",
+            "pid gss_authenticated principal encrypted credentials_delegated",
         ),
         ("pg_stat_activity", "pid leader_pid query_id"),
     ] {

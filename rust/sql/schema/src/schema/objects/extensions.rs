@@ -222,9 +222,14 @@ impl Ddl<'_> {
             .with_hint(format!("You can drop extension {owner} instead.")))
     }
 
-    /// Each extension has one version, so there is never anything to do.
+    /// Only `pg_stat_statements` can have an earlier version.
     pub(super) fn update_extension(&self, name: &str, version: Option<&str>) -> Result<()> {
-        let version = available(name, version)?.version;
+        let (version, objects) = (available(name, version)?.version, self.objects()?);
+        if let Some(installed) = objects.extension(&self.path().database, name)
+            && objects.extension_version(installed) != Some(version)
+        {
+            return self.update_statement_views(&installed.name.schema);
+        }
         let message = format!("version \"{version}\" of extension \"{name}\" is already installed");
         self.settings.notify("NOTICE", SqlState("00000"), message);
         Ok(())

@@ -99,14 +99,13 @@ impl Ddl<'_> {
         let (objects, authority) = (self.objects()?, self.authority()?);
         if self.settings.is_mysql() {
             return Ok(authority.role);
+        } else if authority.is_superuser && how.grantor.is_none() {
+            return Ok(ADMIN);
         }
         let grants = objects.grants_of(role.oid);
         let Some(named) = &how.grantor else {
             let mut own = objects.inherited(authority.user()).into_iter();
-            let found = match authority.is_superuser {
-                true => Some(ADMIN),
-                false => own.find(|oid| grants.has_admin(*oid)),
-            };
+            let found = own.find(|oid| grants.has_admin(*oid));
             return found.map_or_else(|| needs_admin_option(role), Ok);
         };
         let named = self.user(named)?;
@@ -132,7 +131,19 @@ impl Ddl<'_> {
         for grantee in &change.how.grantees {
             let objects = self.objects()?;
             let (member, attributes) = objects.named_role(&self.user(grantee)?.name)?;
-            let before = objects.grants_of(change.role.oid);
+            let own = attributes
+                .member_of
+                .iter()
+                .filter(|of| of.role == change.role.oid);
+            // The superuser's plain grant rests on no other, so it need not read all roles.
+            let is_plain = !change.how.is_revoke
+                && change.grantor == ADMIN
+                && change.options.is_admin.is_none()
+                && own.clone().all(|of| of.grantor == ADMIN);
+            let before = match is_plain {
+                true => Grants(own.map(|of| (member.oid, *of)).collect()),
+                false => objects.grants_of(change.role.oid),
+            };
             let mut after = before.clone();
             match change.how.is_revoke {
                 true => self.revoke_membership(change, (member, attributes), &mut after)?,

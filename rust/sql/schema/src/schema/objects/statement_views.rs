@@ -23,14 +23,21 @@ impl Ddl<'_> {
         let [view, info, reset] = ["", "_info", "_reset"]
             .map(|end| format!("{}.pg_stat_statements{end}", quoted(schema)));
         let source = "pg_catalog.aurora_stat_statements";
-        let columns = || aurora_sql_system::columns_of("aurora_stat_statements");
+        let columns = || {
+            let all = aurora_sql_system::columns_of("aurora_stat_statements");
+            all.filter(|(name, _)| !name.starts_with("blk_"))
+        };
+        let names = Vec::from_iter(columns().map(|(name, _)| format!("\"{name}\"")));
         let declared = Vec::from_iter(columns().map(|(name, ty)| format!("OUT \"{name}\" {ty}")));
         let selected = Vec::from_iter(columns().map(|(name, _)| match name {
             "query" => "CASE WHEN $1 THEN s.query END".to_owned(),
             _ => format!("s.\"{name}\""),
         }));
         let statements = [
-            format!("CREATE VIEW {view} AS SELECT * FROM {source}"),
+            format!(
+                "CREATE VIEW {view} AS SELECT {} FROM {source}",
+                names.join(", ")
+            ),
             format!("CREATE VIEW {info} AS SELECT * FROM {source}_info"),
             format!("GRANT SELECT ON {view}, {info} TO PUBLIC"),
             format!(
@@ -44,11 +51,27 @@ impl Ddl<'_> {
                  AS 'SELECT * FROM {source}_info'"
             ),
             format!(
-                "CREATE FUNCTION {reset}(userid oid DEFAULT 0, dbid oid DEFAULT 0, queryid bigint DEFAULT 0) RETURNS void \
-                 LANGUAGE sql STRICT SECURITY DEFINER AS 'SELECT {source}_reset($1, $2, $3)'"
+                "CREATE FUNCTION {reset}(userid oid DEFAULT 0, dbid oid DEFAULT 0, queryid bigint DEFAULT 0, \
+                 minmax_only boolean DEFAULT false) RETURNS timestamptz LANGUAGE sql STRICT SECURITY DEFINER AS 'SELECT {source}_reset($1, $2, $3, $4)'"
             ),
-            format!("REVOKE ALL ON FUNCTION {reset}(oid, oid, bigint) FROM PUBLIC"),
+            format!("REVOKE ALL ON FUNCTION {reset}(oid, oid, bigint, boolean) FROM PUBLIC"),
         ];
+        self.allow_format_17()?;
+        self.run_each(&statements)
+    }
+
+    /// Replaces the views and functions of an earlier version. As in PostgreSQL, no other object may depend on them.
+    pub(super) fn update_statement_views(&self, schema: &str) -> Result<()> {
+        self.run_each(&[
+            "DROP EXTENSION pg_stat_statements".to_owned(),
+            format!(
+                "CREATE EXTENSION pg_stat_statements SCHEMA {}",
+                quoted(schema)
+            ),
+        ])
+    }
+
+    fn run_each(&self, statements: &[String]) -> Result<()> {
         statements.iter().try_for_each(|text| {
             let part = Ddl {
                 text,

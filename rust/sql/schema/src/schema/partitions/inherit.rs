@@ -1,7 +1,7 @@
 //! Keeps the columns, indexes and constraints of partitions in step with those of their table.
 
 use aurora_datum::{Error, Result, SqlState, quoted};
-use aurora_engine::Table;
+use aurora_engine::{SchemaChange, Table};
 use aurora_page::Column;
 use aurora_sql_catalog::partitions::{Member, MemberKind, counterpart, parent_id};
 use aurora_sql_catalog::{
@@ -193,9 +193,15 @@ impl Alteration<'_> {
             return self.act(action, clauses);
         }
         self.check_for_partitioned(action, clauses)?;
-        if is_only {
+        if is_only
+            && let Action::DropConstraint { name, .. } = action
+            && has_check(&before, name)
+        {
+            // The partitions keep theirs.
+            self.apply(SchemaChange::DropConstraint(self.member(&name_of(name))))?;
+        } else if is_only {
             self.act(action, clauses)?;
-            self.check_only(action, &before)?;
+            self.check_only(action)?;
         } else {
             self.act_downwards(action, clauses)?;
         }
@@ -327,7 +333,7 @@ impl Alteration<'_> {
     }
 
     /// Refuses an action with ONLY that has made a table differ from its partitions.
-    fn check_only(&mut self, action: &Action, before: &Table) -> Result<()> {
+    fn check_only(&mut self, action: &Action) -> Result<()> {
         use ast::TableConstraint::{ForeignKey, PrimaryKey, Unique};
         self.reload()?;
         let partitions = self.ddl.lock_partitions(self.table.table())?;
@@ -361,7 +367,7 @@ impl Alteration<'_> {
                 Op::SetDefault { .. } | Op::DropDefault | Op::DropNotNull | Op::AddGenerated { .. }
             ),
             // A dump with --clean drops keys in this way.
-            Action::DropConstraint { name, .. } => !has_check(before, name),
+            Action::DropConstraint { .. } => true,
             _ => false,
         };
         match is_allowed || partitions.is_empty() {

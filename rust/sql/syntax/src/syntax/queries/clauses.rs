@@ -195,7 +195,13 @@ impl Edits<'_> {
 
     /// After EXPLAIN, the parser would take a query in parentheses for the options.
     pub(super) fn explained_query(&mut self) {
-        self.whole_table(1);
+        let options_end = match self.token(1) {
+            Token::LParen => (2..self.tokens.len()).find(|at| *self.token(*at) == Token::RParen),
+            _ => (1..)
+                .find(|at| !self.has_any(*at, &["analyze", "analyse", "verbose"]))
+                .map(|at| at - 1),
+        };
+        self.whole_table(options_end.map_or(1, |at| at + 1));
         if *self.token(1) == Token::LParen
             && (*self.token(2) == Token::LParen
                 || self.has_any(2, &["select", "with", "values", "table"]))

@@ -8,15 +8,15 @@ const FIRST: u32 = FIRST_VIEW + 200;
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
     empty(FIRST, "pg_backend_memory_contexts",
-        "name:text ident:text parent:text level:int4 total_bytes:int8 total_nblocks:int8 free_bytes:int8 \
+        "name:text ident:text type:text level:int4 path:int4[] total_bytes:int8 total_nblocks:int8 free_bytes:int8 \
          free_chunks:int8 used_bytes:int8"),
     empty(FIRST + 2, "pg_file_settings",
         "sourcefile:text sourceline:int4 seqno:int4 name:text setting:text applied:bool error:text"),
     empty(FIRST + 3, "pg_hba_file_rules",
-        "line_number:int4 type:text database:text[] user_name:text[] address:text netmask:text auth_method:text \
+        "rule_number:int4 file_name:text line_number:int4 type:text database:text[] user_name:text[] address:text netmask:text auth_method:text \
          options:text[] error:text"),
     empty(FIRST + 4, "pg_ident_file_mappings",
-        "line_number:int4 map_name:text sys_name:text pg_username:text error:text"),
+        "map_number:int4 file_name:text line_number:int4 map_name:text sys_name:text pg_username:text error:text"),
     empty(FIRST + 5, "pg_prepared_xacts",
         "transaction:xid gid:text prepared:timestamptz owner:name database:name"),
     empty(FIRST + 6, "pg_replication_origin_status",
@@ -24,7 +24,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(FIRST + 7, "pg_replication_slots",
         "slot_name:name plugin:name slot_type:text datoid:oid database:name temporary:bool active:bool active_pid:int4 \
          xmin:xid catalog_xmin:xid restart_lsn:pg_lsn confirmed_flush_lsn:pg_lsn wal_status:text safe_wal_size:int8 \
-         two_phase:bool"),
+         two_phase:bool two_phase_at:pg_lsn inactive_since:timestamptz conflicting:bool invalidation_reason:text \
+         failover:bool synced:bool"),
     empty(FIRST + 8, "pg_shmem_allocations",
         "name:text off:int8 size:int8 allocated_size:int8"),
     empty(FIRST + 10, "pg_stat_progress_basebackup",
@@ -35,7 +36,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
          index_rebuild_count:int8"),
     empty(FIRST + 14, "pg_stat_progress_vacuum",
         "pid:int4 datid:oid datname:name relid:oid phase:text heap_blks_total:int8 heap_blks_scanned:int8 \
-         heap_blks_vacuumed:int8 index_vacuum_count:int8 max_dead_tuples:int8 num_dead_tuples:int8"),
+         heap_blks_vacuumed:int8 index_vacuum_count:int8 max_dead_tuple_bytes:int8 dead_tuple_bytes:int8 \
+         num_dead_item_ids:int8 indexes_total:int8 indexes_processed:int8 delay_time:float8"),
     empty(FIRST + 15, "pg_stat_replication_slots",
         "slot_name:text spill_txns:int8 spill_count:int8 spill_bytes:int8 stream_txns:int8 stream_count:int8 \
          stream_bytes:int8 total_txns:int8 total_bytes:int8 stats_reset:timestamptz"),
@@ -43,14 +45,22 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "name:text blks_zeroed:int8 blks_hit:int8 blks_read:int8 blks_written:int8 blks_exists:int8 flushes:int8 \
          truncates:int8 stats_reset:timestamptz"),
     empty(FIRST + 17, "pg_stat_subscription",
-        "subid:oid subname:name pid:int4 relid:oid received_lsn:pg_lsn last_msg_send_time:timestamptz \
+        "subid:oid subname:name worker_type:text pid:int4 leader_pid:int4 relid:oid received_lsn:pg_lsn last_msg_send_time:timestamptz \
          last_msg_receipt_time:timestamptz latest_end_lsn:pg_lsn latest_end_time:timestamptz"),
     empty(FIRST + 18, "pg_stat_subscription_stats",
-        "subid:oid subname:name apply_error_count:int8 sync_error_count:int8 stats_reset:timestamptz"),
+        "subid:oid subname:name apply_error_count:int8 sync_error_count:int8 confl_insert_exists:int8 \
+         confl_update_origin_differs:int8 confl_update_exists:int8 confl_update_missing:int8 \
+         confl_delete_origin_differs:int8 confl_delete_missing:int8 confl_multiple_unique_conflicts:int8 \
+         stats_reset:timestamptz"),
     empty(FIRST + 19, "pg_stat_user_functions",
         "funcid:oid schemaname:name funcname:name calls:int8 total_time:float8 self_time:float8"),
     empty(FIRST + 21, "pg_stat_xact_user_functions",
         "funcid:oid schemaname:name funcname:name calls:int8 total_time:float8 self_time:float8"),
+    empty(FIRST_VIEW + 710, "pg_aios",
+        "pid:int4 io_id:int4 io_generation:int8 state:text operation:text off:int8 length:int8 target:text \
+         handle_data_len:int2 raw_result:int4 result:text target_desc:text f_sync:bool f_localmem:bool f_buffered:bool"),
+    empty(FIRST_VIEW + 715, "pg_shmem_allocations_numa",
+        "name:text numa_node:int4 size:int8"),
     empty(6000, "pg_replication_origin",
         "roident:oid roname:text"),
     empty(6102, "pg_subscription_rel",

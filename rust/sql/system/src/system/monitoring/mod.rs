@@ -23,6 +23,9 @@ pub use tables::table_usage;
 
 use super::rows::Declaration;
 
+/// PostgreSQL's block size, by which tools multiply the counts of blocks.
+const BLOCK_BYTES: u64 = 8192;
+
 pub(super) const RELATIONS: [&[Declaration]; 6] = [
     locks::RELATIONS,
     progress::RELATIONS,

@@ -14,11 +14,11 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST_VIEW + 209, "pg_stat_progress_analyze",
         "pid:int4 datid:oid datname:name relid:oid phase:text sample_blks_total:int8 sample_blks_scanned:int8 \
          ext_stats_total:int8 ext_stats_computed:int8 child_tables_total:int8 child_tables_done:int8 \
-         current_child_table_relid:oid",
+         current_child_table_relid:oid delay_time:float8",
         |d| tasks(d, "ANALYZE", |_| row!["computing statistics"])).counting("pid datid datname relid phase").live(),
     relation(FIRST_VIEW + 212, "pg_stat_progress_copy",
         "pid:int4 datid:oid datname:name relid:oid command:text type:text bytes_processed:int8 bytes_total:int8 \
-         tuples_processed:int8 tuples_excluded:int8",
+         tuples_processed:int8 tuples_excluded:int8 tuples_skipped:int8",
         |d| tasks(d, "COPY", |of| row![of.command, "PIPE", of.rows.load(Ordering::Relaxed)]))
         .counting("pid datid datname relid command type tuples_processed").live(),
     relation(FIRST_VIEW + 213, "pg_stat_progress_create_index",

@@ -1,8 +1,9 @@
 //! Connections, prepared statements, cursors and replicas.
 
-use aurora_datum::{Array, Datum};
+use aurora_datum::{Array, Datum, Numeric, Type};
 use aurora_sql_catalog::predefined::READ_ALL_STATS;
 
+use super::BLOCK_BYTES;
 use crate::client::{Counted, Event};
 use crate::system::directory::{Directory, FIRST_VIEW};
 use crate::system::rows::{Declaration, Rows, relation, row};
@@ -18,12 +19,12 @@ pub(super) const RELATIONS: &[Declaration] = &[
             row![of.id, tls.is_some(), tls.map(|tls| &tls.version), tls.map(|tls| &tls.cipher), tls.map(|tls| tls.bits)]
         }).collect()).filling("pid ssl version cipher bits").live(),
     relation(FIRST + 1, "pg_stat_gssapi",
-        "pid:int4 gss_authenticated:bool principal:text encrypted:bool",
-        |d| d.settings.connections().iter().map(|of| row![of.id, false, (), false]).collect()).live(),
+        "pid:int4 gss_authenticated:bool principal:text encrypted:bool credentials_delegated:bool",
+        |d| d.settings.connections().iter().map(|of| row![of.id, false, (), false, false]).collect()).live(),
     relation(FIRST + 2, "pg_prepared_statements",
-        "name:text statement:text prepare_time:timestamptz parameter_types:regtype[] from_sql:bool generic_plans:int8 \
-         custom_plans:int8",
-        prepared_statements).counting("name statement prepare_time parameter_types from_sql").live(),
+        "name:text statement:text prepare_time:timestamptz parameter_types:regtype[] result_types:regtype[] from_sql:bool \
+         generic_plans:int8 custom_plans:int8",
+        prepared_statements).counting("name statement prepare_time parameter_types result_types from_sql").live(),
     relation(FIRST + 8, "pg_cursors", "name:text statement:text is_holdable:bool is_binary:bool is_scrollable:bool creation_time:timestamptz",
         |d| d.settings.session.iter().flat_map(|session| session.declared.lock().clone()).filter_map(|of| of.upgrade()).map(|of| row![
             of.name, of.text, of.options.is_held, of.options.is_binary, of.options.scrolls == Some(true), Datum::TimestampTz(of.created_us),
@@ -46,14 +47,21 @@ pub(super) const RELATIONS: &[Declaration] = &[
          last_failed_wal:text last_failed_time:timestamptz stats_reset:timestamptz",
         |d| vec![row![reset_time(d, "archiver")]]).counting("stats_reset").live(),
     relation(FIRST + 5, "pg_stat_bgwriter",
-        "checkpoints_timed:int8 checkpoints_req:int8 checkpoint_write_time:float8 checkpoint_sync_time:float8 \
-         buffers_checkpoint:int8 buffers_clean:int8 maxwritten_clean:int8 buffers_backend:int8 \
-         buffers_backend_fsync:int8 buffers_alloc:int8 stats_reset:timestamptz",
+        "buffers_clean:int8 maxwritten_clean:int8 buffers_alloc:int8 stats_reset:timestamptz",
         |d| vec![row![d.settings.totals().get(Counted::BGWRITER, Event::PageRead), reset_time(d, "bgwriter")]])
         .counting("buffers_alloc stats_reset").live(),
+    relation(FIRST_VIEW + 720, "pg_stat_checkpointer",
+        "num_timed:int8 num_requested:int8 num_done:int8 restartpoints_timed:int8 restartpoints_req:int8 \
+         restartpoints_done:int8 write_time:float8 sync_time:float8 buffers_written:int8 slru_written:int8 \
+         stats_reset:timestamptz",
+        |d| vec![row![reset_time(d, "checkpointer")]]).counting("stats_reset").live(),
+    relation(FIRST_VIEW + 725, "pg_stat_io",
+        "backend_type:text object:text context:text reads:int8 read_bytes:numeric read_time:float8 writes:int8 \
+         write_bytes:numeric write_time:float8 writebacks:int8 writeback_time:float8 extends:int8 extend_bytes:numeric \
+         extend_time:float8 hits:int8 evictions:int8 reuses:int8 fsyncs:int8 fsync_time:float8 stats_reset:timestamptz",
+        page_reads).counting("backend_type object context reads read_bytes hits stats_reset").live(),
     relation(FIRST + 6, "pg_stat_wal",
-        "wal_records:int8 wal_fpi:int8 wal_bytes:numeric wal_buffers_full:int8 wal_write:int8 wal_sync:int8 \
-         wal_write_time:float8 wal_sync_time:float8 stats_reset:timestamptz",
+        "wal_records:int8 wal_fpi:int8 wal_bytes:numeric wal_buffers_full:int8 stats_reset:timestamptz",
         |d| vec![row![reset_time(d, "wal")]]).counting("stats_reset").live(),
     relation(FIRST + 7, "pg_stat_recovery_prefetch",
         "stats_reset:timestamptz prefetch:int8 hit:int8 skip_init:int8 skip_new:int8 skip_fpw:int8 skip_rep:int8 \
@@ -61,8 +69,32 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| vec![row![reset_time(d, "recovery_prefetch"), 0, 0, 0]]).counting("stats_reset wal_distance block_distance io_depth").live(),
 ];
 
-/// The names under which `pg_stat_reset_shared` resets the views with one row.
-pub const RESET_TARGETS: [&str; 4] = ["archiver", "bgwriter", "recovery_prefetch", "wal"];
+/// The names under which `pg_stat_reset_shared` resets the views of the instance.
+pub const RESET_TARGETS: [&str; 7] = [
+    "archiver",
+    "bgwriter",
+    "checkpointer",
+    "io",
+    "recovery_prefetch",
+    "slru",
+    "wal",
+];
+
+/// The only row of `pg_stat_io`. As in the other views, a page counts as one of PostgreSQL's blocks.
+fn page_reads(d: &Directory) -> Rows {
+    let count = |event| d.settings.totals().get(Counted::IO, event);
+    let (reads, hits) = (count(Event::PageRead), count(Event::PageHit));
+    let bytes = Datum::Numeric(Numeric::new((reads * BLOCK_BYTES).into(), 0));
+    vec![row![
+        "client backend",
+        "relation",
+        "normal",
+        reads,
+        bytes,
+        hits,
+        reset_time(d, "io")
+    ]]
+}
 
 /// The counts begin when the instance starts.
 fn reset_time(d: &Directory, target: &'static str) -> Option<Datum> {
@@ -87,15 +119,17 @@ fn prepared_statements(d: &Directory) -> Rows {
         return Rows::new();
     };
     let all = session.prepared.lock();
+    let listed = |types: &[Type]| {
+        let name = |ty: &Type| Datum::label(ty.oid().into(), ty.to_string());
+        Datum::from(Array::new(types.iter().map(name).collect()))
+    };
     let rows = all.iter().map(|(name, of)| {
-        let types = of.parameters.iter();
-        let types = types.map(|ty| Datum::label(ty.oid().into(), ty.to_string()));
-        let types = Datum::from(Array::new(types.collect()));
         row![
             name,
             of.text,
             Datum::TimestampTz(of.prepared_us),
-            types,
+            listed(&of.parameters),
+            of.results.as_deref().map(listed),
             of.is_from_sql
         ]
     });

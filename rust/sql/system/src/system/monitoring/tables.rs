@@ -13,15 +13,17 @@ use crate::system::rows::{Cell, Declaration, Rows, empty, relation, row};
 
 const FIRST: u32 = FIRST_VIEW + 130;
 
-const TABLES: &str = "relid:oid schemaname:name relname:name seq_scan:int8 seq_tup_read:int8 idx_scan:int8 idx_tup_fetch:int8 \
-     n_tup_ins:int8 n_tup_upd:int8 n_tup_del:int8 n_tup_hot_upd:int8 n_live_tup:int8 n_dead_tup:int8 \
+const TABLES: &str = "relid:oid schemaname:name relname:name seq_scan:int8 last_seq_scan:timestamptz seq_tup_read:int8 \
+     idx_scan:int8 last_idx_scan:timestamptz idx_tup_fetch:int8 \
+     n_tup_ins:int8 n_tup_upd:int8 n_tup_del:int8 n_tup_hot_upd:int8 n_tup_newpage_upd:int8 n_live_tup:int8 n_dead_tup:int8 \
      n_mod_since_analyze:int8 n_ins_since_vacuum:int8 last_vacuum:timestamptz last_autovacuum:timestamptz \
      last_analyze:timestamptz last_autoanalyze:timestamptz vacuum_count:int8 autovacuum_count:int8 analyze_count:int8 \
-     autoanalyze_count:int8";
+     autoanalyze_count:int8 total_vacuum_time:float8 total_autovacuum_time:float8 total_analyze_time:float8 \
+     total_autoanalyze_time:float8";
 const TABLES_IN_TRANSACTION: &str = "relid:oid schemaname:name relname:name seq_scan:int8 seq_tup_read:int8 idx_scan:int8 idx_tup_fetch:int8 \
-     n_tup_ins:int8 n_tup_upd:int8 n_tup_del:int8 n_tup_hot_upd:int8";
-const INDEXES: &str = "relid:oid indexrelid:oid schemaname:name relname:name indexrelname:name idx_scan:int8 idx_tup_read:int8 \
-     idx_tup_fetch:int8";
+     n_tup_ins:int8 n_tup_upd:int8 n_tup_del:int8 n_tup_hot_upd:int8 n_tup_newpage_upd:int8";
+const INDEXES: &str = "relid:oid indexrelid:oid schemaname:name relname:name indexrelname:name idx_scan:int8 \
+     last_idx_scan:timestamptz idx_tup_read:int8 idx_tup_fetch:int8";
 const TABLE_IO: &str = "relid:oid schemaname:name relname:name heap_blks_read:int8 heap_blks_hit:int8 idx_blks_read:int8 idx_blks_hit:int8 \
      toast_blks_read:int8 toast_blks_hit:int8 tidx_blks_read:int8 tidx_blks_hit:int8";
 const INDEX_IO: &str = "relid:oid indexrelid:oid schemaname:name relname:name indexrelname:name idx_blks_read:int8 idx_blks_hit:int8";
@@ -37,7 +39,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(FIRST + 1, "pg_stat_user_tables", TABLES).live(),
     relation(FIRST + 2, "pg_stat_sys_tables", TABLES, catalog_usage),
     relation(FIRST + 3, "pg_stat_xact_all_tables", TABLES_IN_TRANSACTION,
-        |d| [catalog_counts(d, 8), transaction_usage(d)].concat()).live(),
+        |d| [catalog_counts(d, 9), transaction_usage(d)].concat()).live(),
     relation(FIRST + 4, "pg_stat_xact_user_tables", TABLES_IN_TRANSACTION, transaction_usage).live(),
     relation(FIRST + 5, "pg_stat_xact_sys_tables", TABLES_IN_TRANSACTION, catalog_names).counting(NAMES),
     relation(FIRST + 6, "pg_stat_all_indexes", INDEXES, index_usage).live(),
@@ -59,19 +61,20 @@ pub(super) const RELATIONS: &[Declaration] = &[
          temp_files:int8 temp_bytes:int8 deadlocks:int8 checksum_failures:int8 checksum_last_failure:timestamptz \
          blk_read_time:float8 blk_write_time:float8 session_time:float8 active_time:float8 \
          idle_in_transaction_time:float8 sessions:int8 sessions_abandoned:int8 sessions_fatal:int8 sessions_killed:int8 \
-         stats_reset:timestamptz",
+         parallel_workers_to_launch:int8 parallel_workers_launched:int8 stats_reset:timestamptz",
         database_usage)
         .counting("datid datname numbackends xact_commit xact_rollback blks_read blks_hit tup_returned tup_fetched tup_inserted \
             tup_updated tup_deleted temp_files temp_bytes deadlocks sessions sessions_abandoned sessions_fatal sessions_killed \
             session_time active_time idle_in_transaction_time stats_reset").live(),
     relation(FIRST + 19, "pg_stat_database_conflicts",
         "datid:oid datname:name confl_tablespace:int8 confl_lock:int8 confl_snapshot:int8 confl_bufferpin:int8 \
-         confl_deadlock:int8",
-        |d| d.objects.databases().map(|of| row![of.oid, of.name.database, 0, 0, 0, 0, 0]).collect()),
+         confl_deadlock:int8 confl_active_logicalslot:int8",
+        |d| d.objects.databases().map(|of| row![of.oid, of.name.database, 0, 0, 0, 0, 0, 0]).collect()),
     relation(FIRST + 20, "pg_stats",
         "schemaname:name tablename:name attname:name inherited:bool null_frac:float4 avg_width:int4 n_distinct:float4 \
          most_common_vals:text[] most_common_freqs:float4[] histogram_bounds:text[] correlation:float4 \
-         most_common_elems:text[] most_common_elem_freqs:float4[] elem_count_histogram:float4[]",
+         most_common_elems:text[] most_common_elem_freqs:float4[] elem_count_histogram:float4[] \
+         range_length_histogram:text[] range_empty_frac:float4 range_bounds_histogram:text[]",
         |d| column_statistics(d, &|of, at| row![of.name.schema, of.name.name, of.attributes[at].name]))
         .filling("schemaname tablename attname inherited null_frac avg_width n_distinct").live(),
     relation(2619, "pg_statistic",
@@ -136,22 +139,27 @@ fn catalog_counts(d: &Directory, columns: usize) -> Rows {
 
 #[rustfmt::skip]
 fn catalog_usage(d: &Directory) -> Rows {
-    let counts = row![0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, (), (), (), (), 0, 0, 0, 0];
+    let counts = [row![0, (), 0, 0, (), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, (), (), (), (), 0, 0, 0, 0], untimed()].concat();
     catalog_names(d).into_iter().map(|names| [names, counts.clone()].concat()).collect()
+}
+
+/// The columns from `total_vacuum_time` on.
+fn untimed() -> Vec<Datum> {
+    vec![Datum::Float8(0.0); 4]
 }
 
 fn sequence_names(d: &Directory) -> Rows {
     d.counters().map(|(of, _)| names(of)).collect()
 }
 
-/// The columns from `relid` to `n_tup_hot_upd`. As in PostgreSQL, those about indexes are null if there is none.
+/// The columns from `relid` to `n_tup_newpage_upd`, without the times. As in PostgreSQL, those about indexes are null if there is none.
 #[rustfmt::skip]
 fn row_counts(totals: Totals<'_>, of: &Relation, table: &Table) -> Vec<Datum> {
     let own = |event| totals.get(Counted::table(table), event);
     let by_index = |event| of.is_indexed().then(|| totals.of_indexes(table, event));
     [names(of), row![
         own(Event::Scan), own(Event::Read), by_index(Event::Scan), by_index(Event::Read), own(Event::Insert), own(Event::Update),
-        own(Event::Delete), 0,
+        own(Event::Delete), 0, 0,
     ]].concat()
 }
 
@@ -163,11 +171,16 @@ pub fn table_usage(d: &Directory, live_rows: &dyn Fn(&Table) -> Result<Option<u6
         let own = |event| totals.get(Counted::table(table), event);
         let analyzed = table.definition.statistics.as_ref().map(|of| Datum::TimestampTz(of.time_us));
         let changes: u64 = Event::CHANGES.into_iter().map(own).sum();
-        rows.push([row_counts(totals, of, table), row![
+        let mut counts = row_counts(totals, of, table);
+        let by_index = Counted::indexes(table).map(|index| totals.scan_time(index)).max();
+        // Each time follows the count of its scans.
+        counts.insert(4, time(totals.scan_time(Counted::table(table))).datum());
+        counts.insert(7, by_index.and_then(time).datum());
+        rows.push([counts, row![
             live_rows(table)?.unwrap_or(0), 0, changes.saturating_sub(own(Event::ChangesAnalyzed)),
             own(Event::Insert).saturating_sub(own(Event::InsertsVacuumed)), time(own(Event::VacuumTime)), (), analyzed, (),
             own(Event::Vacuum), 0, own(Event::Analyze), 0,
-        ]].concat());
+        ], untimed()].concat());
     }
     Ok(rows)
 }
@@ -203,22 +216,26 @@ fn indexes(d: &Directory) -> impl Iterator<Item = (Counted, Vec<Datum>)> {
     })
 }
 
-fn index_counts(d: &Directory, events: &[Event]) -> Rows {
+fn index_usage(d: &Directory) -> Rows {
     let totals = d.settings.totals();
-    let rows = indexes(d).map(|(index, mut row)| {
-        let counts = events.iter().map(|event| totals.get(index, *event));
-        row.extend(counts.map(|count| count.datum()));
-        row
+    let rows = indexes(d).map(|(index, names)| {
+        let [scans, read] = [Event::Scan, Event::Read].map(|event| totals.get(index, event));
+        [
+            names,
+            row![scans, time(totals.scan_time(index)), read, read],
+        ]
+        .concat()
     });
     rows.collect()
 }
 
-fn index_usage(d: &Directory) -> Rows {
-    index_counts(d, &[Event::Scan, Event::Read, Event::Read])
-}
-
 fn index_pages(d: &Directory) -> Rows {
-    index_counts(d, &[Event::PageRead, Event::PageHit])
+    let totals = d.settings.totals();
+    let rows = indexes(d).map(|(index, names)| {
+        let [read, hit] = [Event::PageRead, Event::PageHit].map(|event| totals.get(index, event));
+        [names, row![read, hit]].concat()
+    });
+    rows.collect()
 }
 
 /// As in PostgreSQL, the first row is for the catalog's shared tables, and has no name.

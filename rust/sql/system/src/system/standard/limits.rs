@@ -20,7 +20,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
             row!["85", "NULL COLLATION", 0, ()],
             row!["94", "SPECIAL CHARACTERS", (), ""],
             row!["10003", "CATALOG NAME", (), "Y"],
-            row!["10004", "COLLATING SEQUENCE", (), "ucs_basic"],
+            row!["10004", "COLLATING SEQUENCE", (), "C"],
         ]).filling("implementation_info_id implementation_info_name integer_value character_value"),
     relation(FIRST_VIEW + 1520, "sql_sizing",
         "sizing_id:int4 sizing_name:varchar supported_value:int4 comments:varchar",

@@ -46,7 +46,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          data_type:varchar character_maximum_length:int4 character_octet_length:int4 character_set_catalog:name \
          character_set_schema:name character_set_name:name collation_catalog:name collation_schema:name \
          collation_name:name numeric_precision:int4 numeric_precision_radix:int4 numeric_scale:int4 \
-         datetime_precision:int4 interval_type:varchar interval_precision:int4 domain_default:varchar udt_catalog:name \
+         datetime_precision:int4 interval_type:varchar interval_precision:int4 udt_catalog:name \
          udt_schema:name udt_name:name scope_catalog:name scope_schema:name scope_name:name maximum_cardinality:int4 \
          dtd_identifier:name",
         |d| columns(d).filter_map(|(of, number, column)| {

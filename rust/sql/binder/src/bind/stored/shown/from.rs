@@ -107,6 +107,14 @@ impl Printer<'_> {
         levels.find_map(|(level, items)| Some((level, items.iter().find(|of| test(of))?)))
     }
 
+    /// The relation whose columns need no name before them here.
+    pub(super) fn only_item(&self) -> Option<&Item> {
+        match &self.levels.last()?[..] {
+            [item] if self.bare_depth == Some(self.levels.len()) => Some(item),
+            _ => None,
+        }
+    }
+
     /// A column, a whole row or a parameter.
     pub(super) fn named(&mut self, path: &[ast::Ident]) -> Option<Operand> {
         let name = self.facts.name(path.first()?)?;
@@ -135,7 +143,7 @@ impl Printer<'_> {
                     Owner::Item(span) => of.span == Some(*span),
                     Owner::Other(name) => of.span.is_none() && of.written == *name,
                 })?;
-                let text = match self.has_one_relation && self.levels.len() == 1 {
+                let text = match self.only_item().is_some() {
                     true => quoted(&column),
                     false => format!("{}.{}", quoted(&item.shown), quoted(&column)),
                 };

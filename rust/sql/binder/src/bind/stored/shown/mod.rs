@@ -1,4 +1,4 @@
-//! Prints a definition as PostgreSQL 15 does. Migration tools compare these texts with their own.
+//! Prints a definition as PostgreSQL 18 does. Migration tools compare these texts with their own.
 //!
 //! The input is a text with the present names. It is bound once, to learn the type of each node and the relation of each
 //! column. Then its tree is printed with the casts that binding has implied, and in PostgreSQL's layout.
@@ -55,8 +55,8 @@ struct Printer<'a> {
     routine: Option<&'a Object>,
     /// The relations of the open queries, outermost first.
     levels: Vec<Vec<Item>>,
-    /// Whether a column needs no relation outside of subqueries.
-    has_one_relation: bool,
+    /// The number of open levels at which the columns of a single relation are written without it.
+    bare_depth: Option<usize>,
     /// The level of each column that has been printed.
     reads: Vec<usize>,
 }
@@ -89,7 +89,7 @@ pub fn shown(
             is_pretty: style != Style::Plain,
             routine: None,
             levels: Vec::new(),
-            has_one_relation: false,
+            bare_depth: None,
             reads: Vec::new(),
         };
         let doc = printer.definition(&tree, definition)?;
@@ -182,13 +182,14 @@ impl<'a> Printer<'a> {
     fn definition(&mut self, tree: &Tree, definition: Definition<'a>) -> Option<Doc> {
         let mut own = Vec::new();
         match definition {
-            Definition::Query(_) | Definition::Condition(_) => own.extend(["old", "new"]),
+            Definition::Query(_) => self.bare_depth = Some(2),
+            Definition::Condition(_) => own.extend(["old", "new"]),
             Definition::Statement(object) => self.routine = Some(object),
             Definition::Expressions(Some(on))
             | Definition::Value(Some(on), ..)
             | Definition::Key(on) => {
                 own.push(&on.name.name);
-                self.has_one_relation = true;
+                self.bare_depth = Some(1);
             }
             _ => {}
         }

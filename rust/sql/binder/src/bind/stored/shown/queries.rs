@@ -56,6 +56,8 @@ impl<'h> Heading<'h> {
 /// A printed column of a select list.
 struct Output {
     name: String,
+    /// The name that it is printed with.
+    label: String,
     tree: Option<Box<Tree>>,
     value: Operand,
 }
@@ -121,7 +123,7 @@ impl Printer<'_> {
                     let (own, outputs) = printer.select(select, heading)?;
                     doc.push(own);
                     for key in tail.order {
-                        let value = printer.key_among(&key.expr, &outputs)?;
+                        let value = printer.sort_key(&key.expr, &outputs)?;
                         keys.push(printer.directed(value, key)?);
                     }
                 }
@@ -340,8 +342,13 @@ impl Printer<'_> {
                 true => value.doc.clone(),
                 false => doc![value.doc.clone(), " AS ", quoted(name)],
             });
-            let name = fact.name;
-            outputs.push(Output { name, tree, value });
+            let (label, name) = (name.clone(), fact.name);
+            outputs.push(Output {
+                name,
+                label,
+                tree,
+                value,
+            });
         }
         let space = if docs.is_empty() { "" } else { " " };
         Some((doc![space, Piece::List(docs, ListKind::Outputs)], outputs))
@@ -367,7 +374,8 @@ impl Printer<'_> {
             None | Some(ast::Distinct::All) => {}
             Some(ast::Distinct::Distinct) => doc.push(" DISTINCT"),
             Some(ast::Distinct::On(trees)) => {
-                let keys = self.keys_among(trees, &outputs)?;
+                let keys = trees.iter().map(|tree| self.sort_key(tree, &outputs));
+                let keys = keys.collect::<Option<Vec<_>>>()?;
                 doc.push(doc![" DISTINCT ON ", Doc::list(keys).enclosed()]);
             }
         }
@@ -450,12 +458,25 @@ impl Printer<'_> {
     fn keys_among(&mut self, trees: &[Tree], outputs: &[Output]) -> Option<Vec<Doc>> {
         trees
             .iter()
-            .map(|tree| self.key_among(tree, outputs))
+            .map(|tree| self.key_among(tree, outputs).map(|value| self.key(value)))
             .collect()
     }
 
+    /// A key of ORDER BY or DISTINCT ON. A column keeps its relation if another output has its name.
+    fn sort_key(&mut self, tree: &Tree, outputs: &[Output]) -> Option<Doc> {
+        let value = self.key_among(tree, outputs)?;
+        if let (Form::Column(name), Some(item)) = (&value.form, self.only_item())
+            && outputs
+                .iter()
+                .any(|of| of.label == *name && of.value.form != value.form)
+        {
+            return Some(doc![quoted(&item.shown), ".", quoted(name)]);
+        }
+        Some(self.key(value))
+    }
+
     /// A key that may name, number or repeat an output column. The binder has left such a one unbound.
-    fn key_among(&mut self, tree: &Tree, outputs: &[Output]) -> Option<Doc> {
+    fn key_among(&mut self, tree: &Tree, outputs: &[Output]) -> Option<Operand> {
         let value = match (self.facts.type_of(tree), without_parentheses(tree)) {
             (Some(_), _) => self.listed(tree)?,
             (None, own) => {
@@ -470,7 +491,7 @@ impl Printer<'_> {
         let captures = |name: &String, of: &Output| of.name == *name && of.value.form != value.form;
         match &value.form {
             Form::BareColumn(name) if outputs.iter().any(|of| captures(name, of)) => None,
-            _ => Some(self.key(value)),
+            _ => Some(value),
         }
     }
 

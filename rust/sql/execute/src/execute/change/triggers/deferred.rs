@@ -10,7 +10,7 @@ use aurora_datum::{Context, Datum, Result, SqlState};
 use aurora_engine::{Attempt, Table, Timing};
 use aurora_session::{CommitStage, Host, Transaction, Via};
 use aurora_sql_catalog::error::OrSql;
-use aurora_sql_catalog::{Catalog, Trigger, no_relation, short_name};
+use aurora_sql_catalog::{Catalog, Trigger, User, no_relation, short_name};
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::tables::TriggerEvent;
 use aurora_sql_system::settings::Settings;
@@ -24,11 +24,13 @@ use crate::execute::env::internal;
 
 #[derive(Clone)]
 pub struct DeferredTriggers {
-    /// Each entry has the table's name in the engine, the trigger's OID, and the old and the new row.
+    /// Each entry has the table's name in the engine, the trigger's OID, the old and the new row, and a position in `users`.
     log: Arc<Mutex<RowFile>>,
     pending: Vec<Range<usize>>,
     /// The tables that have pending events.
     tables: Vec<Arc<str>>,
+    /// The roles that have caused the events. Each event fires as its own.
+    users: Vec<User>,
     /// Those of the statement that deferred the first event.
     pub txn: Weak<Transaction>,
     pub settings: Arc<Settings>,
@@ -73,18 +75,26 @@ impl DeferredTriggers {
             .before_commit(CommitStage::Triggers, TriggerSupport::get()?.at_commit);
         let mut state =
             DeferredTriggers::of(firing.txn, firing.host)?.unwrap_or_else(|| DeferredTriggers {
-                log: Arc::new(Mutex::new(RowFile::new(Some(firing.txn), 4))),
+                log: Arc::new(Mutex::new(RowFile::new(Some(firing.txn), 5))),
                 pending: Vec::new(),
                 tables: Vec::new(),
+                users: Vec::new(),
                 txn: Arc::downgrade(firing.txn),
                 settings: firing.settings.clone(),
                 context: firing.context.clone(),
             });
+        let user = firing.settings.identity.current();
+        let known = state.users.iter().position(|of| of.oid == user.oid);
+        let number = known.unwrap_or_else(|| {
+            state.users.push(user.clone());
+            state.users.len() - 1
+        });
         let position = state.log.lock().len();
         state.log.lock().push(
             [Datum::text(table), Datum::Int(trigger.oid.into())]
                 .into_iter()
-                .chain(images),
+                .chain(images)
+                .chain([Datum::Int(number as i64)]),
         )?;
         match state.pending.last_mut() {
             Some(last) if last.end == position => last.end += 1,
@@ -111,7 +121,7 @@ impl DeferredTriggers {
         }
     }
 
-    /// Does work as another role. It must defer no event, which would fire with the privileges of the session's role.
+    /// Does work as another role. It must defer no event, as in PostgreSQL.
     pub fn refusing_new<T>(firing: Firing<'_>, work: impl FnOnce() -> Result<T>) -> Result<T> {
         let before = DeferredTriggers::of(firing.txn, firing.host)?;
         let result = work()?;
@@ -151,11 +161,24 @@ impl DeferredTriggers {
                 .ok_or_else(|| no_relation(short_name(name)))?;
             sets.insert(&**name, (TriggerSet::of(firing, &table)?, table));
         }
+        let settings = Vec::from_iter(self.users.iter().map(|user| {
+            let mut settings = firing.settings.clone();
+            if settings.identity.current().oid != user.oid {
+                let mut identity = settings.identity.clone();
+                identity.definer = Some(user.clone());
+                Arc::make_mut(&mut settings).set_identity(identity);
+            }
+            settings
+        }));
         for position in self.pending.iter().cloned().flatten() {
             firing.tick(position)?;
             let entry = self.log.lock().row(position)?.to_vec();
-            let Datum::Text(table) = &entry[0] else {
-                return Err(internal("a deferred event has no table"));
+            let (Datum::Text(table), Datum::Int(user)) = (&entry[0], &entry[4]) else {
+                return Err(internal("a deferred event has no table or no role"));
+            };
+            let firing = Firing {
+                settings: &settings[*user as usize],
+                ..firing
             };
             let (table, images): (&str, _) = (table, [entry[2].clone(), entry[3].clone()]);
             let (set, own) = &sets[table];

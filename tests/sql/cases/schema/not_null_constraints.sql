@@ -176,6 +176,7 @@ ALTER TABLE u ADD CONSTRAINT f_given NOT NULL f, ALTER c SET NOT NULL, ADD NOT N
 ALTER TABLE u DROP CONSTRAINT t_pkey, DROP g;
 = ALTER TABLE
 
+-- A dropped column leaves no gap in the numbers here.
 SELECT * FROM nn ORDER BY 1, 2;
 : rel text | conname name | conkey smallint[] | conislocal boolean | coninhcount smallint | connoinherit boolean | convalidated boolean | conenforced boolean | conperiod boolean | def text | note text
 | u | b_given | {3} | t | 0 | f | t | t | f | NOT NULL b | NULL
@@ -187,6 +188,16 @@ SELECT * FROM nn ORDER BY 1, 2;
 | u | u_a_not_null1 | {10} | t | 0 | f | t | t | f | NOT NULL a | NULL
 | u | u_c_not_null | {4} | t | 0 | f | t | t | f | NOT NULL c | NULL
 | u | u_d_not_null | {5} | t | 0 | f | t | t | f | NOT NULL d | NULL
+~ : rel text | conname name | conkey smallint[] | conislocal boolean | coninhcount smallint | connoinherit boolean | convalidated boolean | conenforced boolean | conperiod boolean | def text | note text
+~ | u | b_given | {3} | t | 0 | f | t | t | f | NOT NULL b | NULL
+~ | u | f_given | {7} | t | 0 | f | t | t | f | NOT NULL f | NULL
+~ | u | t_E e_not_null | {6} | t | 0 | f | t | t | f | NOT NULL "E e" | NULL
+~ | u | t_a_not_null | {2} | t | 0 | f | t | t | f | NOT NULL a2 | NULL
+~ | u | t_id_not_null | {1} | t | 0 | f | t | t | f | NOT NULL id | NULL
+~ | u | u_a_not_null | {8} | t | 0 | f | t | t | f | NOT NULL a3 | NULL
+~ | u | u_a_not_null1 | {9} | t | 0 | f | t | t | f | NOT NULL a | NULL
+~ | u | u_c_not_null | {4} | t | 0 | f | t | t | f | NOT NULL c | NULL
+~ | u | u_d_not_null | {5} | t | 0 | f | t | t | f | NOT NULL d | NULL
 
 COMMENT ON CONSTRAINT f_given ON u IS 'copied';
 = COMMENT
