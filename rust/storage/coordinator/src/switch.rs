@@ -98,17 +98,29 @@ impl Switch {
             TimelineRef::Snapshot(name) => manifest.backtracked_to(name, vdl, now_us),
         };
         let next = next.map_err(Unreachable::Edit)?.with_complete(complete);
-        let holders = match *on {
-            TimelineRef::Abandoned(past) => (manifest
-                .holders_of(&manifest.abandoned[past], available))
-            .ok_or(Unreachable::NoHolder(past))?,
-            _ => NodeSet::EMPTY,
-        };
+        let has_point = |history: &History| at <= history.common_prefix(&next.history);
+        let is_backward = has_point(&manifest.history);
+        // A snapshot may be below the GC horizon, where no back links are left to show which copies have it.
+        let resumed = (0..manifest.abandoned.len()).filter(|past| match *on {
+            TimelineRef::Current => false,
+            TimelineRef::Abandoned(named) => *past == named,
+            TimelineRef::Snapshot(_) => {
+                !is_backward && has_point(&manifest.abandoned[*past].history)
+            }
+        });
+        let holders_of = |past: usize| manifest.holders_of(&manifest.abandoned[past], available);
+        let holders = resumed
+            .clone()
+            .filter_map(holders_of)
+            .reduce(NodeSet::union);
+        if let Some(past) = resumed.min().filter(|_| holders.is_none()) {
+            return Err(Unreachable::NoHolder(past));
+        }
         Ok(Switch {
-            is_backward: at <= manifest.history.common_prefix(&next.history),
+            is_backward,
             next,
             at,
-            holders,
+            holders: holders.unwrap_or_default(),
             discards_in_flight: false,
         })
     }
@@ -223,5 +235,35 @@ impl Switch {
         let ends = tails.into_iter().zip(last_records);
         ends.map(|(tail, last)| last.unwrap_or(Lsn::MAX).min(tail))
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aurora_proto::VolumeState;
+
+    use super::*;
+    use crate::testing::first;
+
+    #[test]
+    fn a_return_to_a_snapshot_below_the_horizon_relies_on_the_nodes_that_had_its_timeline() {
+        let nodes = |ids: std::ops::Range<u16>| Vec::from_iter(ids.map(|id| (NodeId(id), 1)));
+        let back = |manifest: &Manifest, name: &str, vdl, available: &[(NodeId, u64)]| {
+            let snapshot = manifest.snapshot(name).unwrap();
+            let to = (&manifest.timeline_of(snapshot), snapshot.lsn);
+            Switch::backtrack(manifest, to, (Lsn(vdl), 0), 0, nodes(1..6), available)
+        };
+        let mut manifest = first();
+        manifest.state = VolumeState::Open;
+        let manifest = manifest.with_snapshot("older", Lsn(10), 0).unwrap();
+        let manifest = manifest.with_snapshot("newer", Lsn(20), 0).unwrap();
+        let manifest = manifest.with_floor(Lsn(30)).unwrap();
+
+        let rewound = back(&manifest, "older", 40, &nodes(0..6)).unwrap();
+        assert!(rewound.holders.is_empty());
+        let resumed = back(&rewound.next, "newer", 10, &nodes(0..6)).unwrap();
+        assert_eq!(resumed.holders, (1..6).map(NodeId).collect());
+        let refused = back(&rewound.next, "newer", 10, &nodes(0..1));
+        assert!(matches!(refused, Err(Unreachable::NoHolder(0))));
     }
 }
