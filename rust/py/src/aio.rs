@@ -18,7 +18,7 @@ use pyo3::types::PyDict;
 use crate::cluster::handle::Cluster;
 use crate::convert::iterable::bounded;
 use crate::db::Db;
-use crate::event_loop::cancel::CancelCommit;
+use crate::event_loop::cancel::{CancelCommit, Cancelable};
 use crate::event_loop::in_flight::InFlight;
 use crate::event_loop::pending::{AsyncCore, require_loop};
 use crate::event_loop::ready::Ready;
@@ -80,7 +80,9 @@ impl AnyCall for SlowCommit {
         py: Python<'py>,
         core: &Core,
     ) -> PyResult<Progress<Bound<'py, PyAny>>> {
-        let submitted = core.submit(Gil(py)).or_raise(py)?;
+        let submitted = core
+            .submit(Cancelable(Gil(py), self.0.get()))
+            .or_raise(py)?;
         give_back_soon();
         if let Some(commit) = submitted.forwarded() {
             self.0.get().set_commit(py, commit);

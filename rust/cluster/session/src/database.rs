@@ -286,20 +286,19 @@ impl Database {
             },
         };
         let _waiting = awaited.map(Waiting::on);
-        waiter.block(|interrupt| match wait {
-            Wait::Lock(wait) => cluster.wait_lock(&wait, lock_timeout, interrupt),
-            Wait::Failure(held) => cluster.settle(
-                &cluster.engine(),
-                false,
-                Stop::Failed(held.error),
-                interrupt,
-            ),
+        let (instance, pinned, stop) = match wait {
+            Wait::Lock(wait) => {
+                return waiter
+                    .block_for_lock(|interrupt| cluster.wait_lock(&wait, lock_timeout, interrupt));
+            }
+            Wait::Failure(held) => (cluster.engine(), false, Stop::Failed(held.error)),
             Wait::Storage {
                 instance,
                 pinned,
                 stop,
-            } => cluster.settle(&instance, pinned, stop, interrupt),
-        })
+            } => (instance, pinned, stop),
+        };
+        waiter.block(|interrupt| cluster.settle(&instance, pinned, stop, interrupt))
     }
 
     /// Runs a step to its end at the writer.

@@ -90,6 +90,14 @@ pub trait Waiter: Copy {
         call: impl FnOnce(&dyn Fn() -> bool) -> Result<T, aurora_runtime::Error> + Send,
     ) -> Result<T>;
 
+    /// As [`Waiter::block`], for a call that waits for a lock of another transaction, which may never end.
+    fn block_for_lock(
+        self,
+        call: impl FnOnce(&dyn Fn() -> bool) -> Result<(), aurora_runtime::Error> + Send,
+    ) -> Result<()> {
+        self.block(call)
+    }
+
     /// Takes a mutex whose holder may be blocked.
     fn lock<T: Send>(self, mutex: &Mutex<T>) -> MutexGuard<'_, T> {
         mutex.lock()
