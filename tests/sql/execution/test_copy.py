@@ -62,6 +62,13 @@ def test_a_null_asks_for_no_number_even_if_triggers_fire(db, tmp_path, column):
     assert db.sql("SELECT * FROM fired ORDER BY id").to_list() == [(-1, "fill"), (1, "plain")]
 
 
+def test_a_backslash_and_a_dot_within_csv_are_a_row(db, tmp_path):
+    db.sql("CREATE TABLE words (word text)")
+    (tmp_path / "t").write_text("a\n\\.\nc\n\\.\n")
+    db.sql(f"COPY words FROM '{tmp_path}/t' CSV")
+    assert sorted(db.sql("SELECT word FROM words").to_list()) == [("\\.",), ("a",), ("c",)]
+
+
 def test_columns_that_are_left_out_get_their_defaults(db, tmp_path):
     db.sql(f"COPY (SELECT ARRAY[n] FROM generate_series(7, 8) n) TO '{tmp_path}/t'")
     db.sql(f"COPY t (a) FROM '{tmp_path}/t'")

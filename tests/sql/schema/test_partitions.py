@@ -218,3 +218,18 @@ def test_an_inherited_foreign_key_is_altered_only_through_the_parent(db):
         db.sql("ALTER TABLE jobs_old ALTER CONSTRAINT known DEFERRABLE")
     db.sql("ALTER TABLE jobs ALTER CONSTRAINT known DEFERRABLE")
     assert db.sql("SELECT DISTINCT condeferrable FROM pg_constraint WHERE conname = 'known'").to_list() == [(True,)]
+
+
+def test_a_partition_keeps_the_virtual_expression_of_its_parent(db):
+    db.sql("CREATE TABLE whole (k int, v int GENERATED ALWAYS AS (k * 2) VIRTUAL) PARTITION BY LIST (k)")
+    db.sql("CREATE TABLE same (v int GENERATED ALWAYS AS (k * 2) VIRTUAL, k int)")
+    db.sql("CREATE TABLE other (k int, v int GENERATED ALWAYS AS (k * 3) VIRTUAL)")
+    db.sql("ALTER TABLE whole ATTACH PARTITION same FOR VALUES IN (1)")
+    for statement in (
+        "ALTER TABLE whole ATTACH PARTITION other FOR VALUES IN (2)",
+        "ALTER TABLE same ALTER v SET EXPRESSION AS (k * 3)",
+        "ALTER TABLE ONLY whole ALTER v SET EXPRESSION AS (k * 3)",
+    ):
+        with pytest.raises(au.AuroraError) as caught:
+            db.sql(statement)
+        assert caught.value.sqlstate == "0A000"

@@ -21,6 +21,8 @@ impl NotNull {
             table
                 .definition
                 .annotation(column_subject(table, at), note::NOT_NULL)
+                // MySQL's dialect does not know these names, and may give one to another constraint.
+                .filter(|name| !has_other_constraint(table, name))
         };
         let all = (0..columns.len()).filter(|at| {
             !columns[*at].nullable && table.declaration(*at).is_none_or(|of| !of.hidden)

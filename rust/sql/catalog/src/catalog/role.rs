@@ -12,6 +12,9 @@ pub struct Role {
     pub is_superuser: bool,
     pub creates_databases: bool,
     pub creates_roles: bool,
+    /// Whether that came as PostgreSQL's CREATEROLE. It then covers only the roles that it has ADMIN on, in both dialects.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_admin: bool,
     /// The default for [`Membership::inherits`].
     pub inherits: bool,
     pub can_log_in: bool,
@@ -121,7 +124,11 @@ impl Role {
             .member_of
             .iter()
             .filter(|of| of.is_inherited_by(self) && !of.is_dormant);
-        active.map(|of| of.role)
+        // Several grantors may have granted one role.
+        let mut seen = rustc_hash::FxHashSet::default();
+        active
+            .map(|of| of.role)
+            .filter(move |role| seen.insert(*role))
     }
 
     /// A new role, or `old` with other attributes.
@@ -160,6 +167,7 @@ impl Role {
             is_superuser: options.is_superuser.unwrap_or(old.is_superuser),
             creates_databases: options.creates_databases.unwrap_or(old.creates_databases),
             creates_roles: options.creates_roles.unwrap_or(old.creates_roles),
+            needs_admin: options.creates_roles.unwrap_or(old.needs_admin),
             inherits,
             can_log_in: options.can_log_in.unwrap_or(old.can_log_in),
             password: options.password.clone().unwrap_or(old.password),

@@ -24,6 +24,7 @@ use super::create::second_primary_key;
 use super::keys::check_virtual_keys;
 use super::names::{Names, index_specs};
 use super::objects::{Found, Item};
+use super::partitions::own_virtual_expression;
 use super::rewrite::Rewrite;
 
 /// An ALTER TABLE under way.
@@ -158,6 +159,13 @@ impl Ddl<'_> {
             }
             TableAction::SetExpression(column, tree) => {
                 let table = alteration()?.table;
+                let is_virtual =
+                    (table.columns.iter()).any(|of| of.is_virtual && of.name == *column);
+                let is_part_of_tree =
+                    parent_id(table.table()).is_some() || alter.is_only && table.table().is_partitioned;
+                if is_virtual && is_part_of_tree {
+                    return Err(own_virtual_expression());
+                }
                 let tables = if alter.is_only {
                     vec![table]
                 } else {

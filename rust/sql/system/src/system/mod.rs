@@ -67,6 +67,7 @@ use aurora_sql_catalog::{INFORMATION_SCHEMA, PG_CATALOG};
 pub use activity::{activity_row, activity_rows};
 pub use comments::descriptions;
 pub use definitions::{constraint_definition, index_body, index_definition};
+pub use directory::named_text;
 pub use directory::{
     Attribute, Counter, Directory, Family, IndexEntry, Inventory, Relation, RelationKind,
 };

@@ -177,9 +177,7 @@ impl<R: BufRead> Records<'_, R> {
     /// Reads the next record. Returns false at the end.
     pub fn next(&mut self, rules: &[NullRule], record: &mut Record) -> Result<bool> {
         record.clear();
-        if !self.read_line(&mut record.bytes)?
-            || matches!(&record.bytes[..], b"\\." | b"\\.\n" | b"\\.\r\n" | b"\\.\r")
-        {
+        if !self.read_line(&mut record.bytes)? || self.is_end_marker(&record.bytes)? {
             return Ok(false);
         }
         let escape = self.format.csv.map_or(b'\\', |(quote, _)| quote);
@@ -192,6 +190,18 @@ impl<R: BufRead> Records<'_, R> {
             false => self.unescape(rules, record),
         }
         .map(|()| true)
+    }
+
+    /// In CSV, `\.` is a value. As the last line it is still the marker, because psql sends it so before version 18.
+    fn is_end_marker(&mut self, line: &[u8]) -> Result<bool> {
+        if !matches!(line, b"\\." | b"\\.\n" | b"\\.\r\n" | b"\\.\r") {
+            return Ok(false);
+        }
+        if self.format.csv.is_none() {
+            return Ok(true);
+        }
+        let rest = self.input.fill_buf();
+        Ok(rest.map_err(|error| io_error(error, self.path))?.is_empty())
     }
 
     /// Whether a whole field at this position is `\N`, and that means null.

@@ -264,7 +264,7 @@ impl Ddl<'_> {
     pub(super) fn clear_mysql_grants(&self, name: &str) -> Result<()> {
         self.change_role(name, |role| {
             (role.mysql_grants, role.is_superuser) = (Default::default(), false);
-            (role.creates_roles, role.creates_databases) = (false, false);
+            (role.creates_roles, role.needs_admin, role.creates_databases) = (false, false, false);
             Ok(())
         })
     }
@@ -369,6 +369,7 @@ impl Ddl<'_> {
 /// CREATE USER is an attribute of the role. So is SUPER together with all the rest, which makes a superuser.
 fn grant(role: &mut Role, scope: &Scope, privileges: &[&str]) {
     role.creates_roles |= privileges.contains(&"CREATE USER");
+    role.needs_admin &= !privileges.contains(&"CREATE USER");
     let stored = Vec::from_iter(privileges.iter().copied().filter(|of| *of != "CREATE USER"));
     role.mysql_grants.grant(scope, &stored);
     let everywhere = role.mysql_grants.on(&Scope::default());
@@ -384,6 +385,7 @@ fn grant(role: &mut Role, scope: &Scope, privileges: &[&str]) {
 fn revoke(role: &mut Role, scope: &Scope, privileges: &[&str]) -> Result<()> {
     role.is_superuser &= !privileges.contains(&"SUPER");
     role.creates_roles &= !privileges.contains(&"CREATE USER");
+    role.needs_admin &= role.creates_roles;
     role.mysql_grants.revoke(scope, privileges);
     refuse(&[(
         scope.database.is_none() && role.is_superuser,

@@ -42,7 +42,7 @@ impl Ddl<'_> {
         for parent in given.member_of.iter().flatten() {
             self.change_members(parent, plain, &granting(vec![own.clone()]))?;
         }
-        if !self.settings.is_mysql() && !self.authority()?.is_superuser {
+        if !self.manages_all_accounts()? && !self.authority()?.is_superuser {
             let (objects, creator) = (self.objects()?, granting(vec![RoleName::CurrentUser]));
             let with = |[inherits, can_set]: [bool; 2], rest: MemberOptions| MemberOptions {
                 inherits: Some(inherits),

@@ -93,13 +93,22 @@ impl Ddl<'_> {
         }
     }
 
+    /// Whether the session uses MySQL's privilege CREATE USER, which needs no ADMIN option.
+    pub(super) fn manages_all_accounts(&self) -> Result<bool> {
+        let has = |role: &Role| role.creates_roles && !role.needs_admin;
+        Ok(self.settings.is_mysql()
+            && self
+                .authority()?
+                .require_attribute("CREATEROLE", has)
+                .is_ok())
+    }
+
     /// Refuses a session that may not alter or drop a role.
     pub(in crate::schema) fn require_manager(&self, role: &Object) -> Result<()> {
         check_not_predefined(role)?;
         self.require_createrole()?;
         self.guard_superuser(&*self.objects()?, role)?;
-        // MySQL's CREATE USER covers all accounts.
-        match self.settings.is_mysql() || self.authority()?.has_admin_option(role.oid) {
+        match self.manages_all_accounts()? || self.authority()?.has_admin_option(role.oid) {
             true => Ok(()),
             false => needs_admin_option(role),
         }

@@ -15,7 +15,7 @@ use aurora_sql_catalog::{
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::tables::{AlterTable, Element, PartitionBound, TableAction};
 use aurora_sql_syntax::{ObjectKind, name_of};
-use aurora_sql_system::about_table;
+use aurora_sql_system::{about_table, named_text};
 use sqlparser::ast::{self, ColumnOption};
 
 use crate::schema::Ddl;
@@ -367,8 +367,21 @@ fn check_columns(parent: &SqlTable, table: &SqlTable) -> Result<()> {
                 "column \"{name}\" must be STORED in both tables, or VIRTUAL in both"
             ));
         }
+        let text = |of: &SqlTable, column: &SqlColumn| {
+            (column.generation.as_ref()).map(|generation| named_text(of.table(), &generation.text))
+        };
+        if own.is_virtual && text(table, own) != text(parent, column) {
+            return Err(own_virtual_expression());
+        }
     }
     Ok(())
+}
+
+/// PostgreSQL computes a virtual column by the table that a query names. Here a row stores one value for both.
+pub(in crate::schema) fn own_virtual_expression() -> Error {
+    Error::unsupported(
+        "a virtual generated column whose expression differs between a partition and its parent",
+    )
 }
 
 fn check_checks(parent: &Table, table: &Table) -> Result<()> {

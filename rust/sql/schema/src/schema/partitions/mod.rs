@@ -25,6 +25,7 @@ use aurora_sql_syntax::parse_expr;
 
 use super::Ddl;
 use super::constraints::unstorable;
+pub(super) use attach::own_virtual_expression;
 
 pub(super) fn qualified(table: &Table) -> String {
     let name = FullName::of_stored(&table.name);

@@ -222,6 +222,13 @@ impl Alteration<'_> {
         };
         let table = self.table.clone();
         let Some(found) = NotNull::named(table.table(), &name_of(name)) else {
+            // An implied name gives way to this constraint, and must not take its name once it is gone.
+            if name_of(name).contains("_not_null")
+                && has_other_constraint(table.table(), &name_of(name))
+            {
+                self.ddl.keep_not_null_names(table.table(), None)?;
+                self.reload()?;
+            }
             return Ok(false);
         };
         let column = found.column(table.table());

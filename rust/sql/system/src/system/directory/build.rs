@@ -305,7 +305,8 @@ impl Builder<'_> {
             not_null: !column.nullable,
             missing: missing_value(table, position, &column),
             generated_in: column.generation.is_some().then(|| self.oid("table", "")),
-            is_virtual: column.is_virtual,
+            // MySQL's dialect and Python can index it. A dump must then declare it as stored.
+            is_virtual: column.is_virtual && !table.indexes.iter().any(|of| of.reads(position)),
             collation: column.collation,
             default_oid: if default.is_some() {
                 self.oid("default", &column.name)

@@ -227,7 +227,7 @@ fn member_note(table: &Table, member: &str, label: &str) -> Option<String> {
 }
 
 /// A stored text with the present names of the table's columns.
-pub(in crate::system) fn named_text(table: &Table, text: &str) -> String {
+pub fn named_text(table: &Table, text: &str) -> String {
     with_column_names(text, &|id| Some(quoted(&column_with_id(table, id)?.name)))
 }
 

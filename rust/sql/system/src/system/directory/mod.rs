@@ -35,7 +35,7 @@ pub(crate) use entries::{ConstraintKind, IndexPart};
 pub use family::Family;
 pub(super) use family::Key;
 pub use inventory::Inventory;
-pub(super) use members::named_text;
+pub use members::named_text;
 
 use crate::settings::Settings;
 pub(super) use build::with_usual_types;

@@ -157,14 +157,18 @@ impl Listing<'_> {
                 let mut on_columns = of.columns.iter().flat_map(|(_, grants)| grants);
                 of.owner == object.oid || on_columns.any(|grant| grant.grantee == object.oid)
             });
-            let has_attributes = role.creates_databases || role.bypasses_policies || !role.inherits;
+            let has_attributes = role.creates_databases
+                || role.bypasses_policies
+                || !role.inherits
+                || role.needs_admin;
             // MySQL takes a limit of 0 connections for none.
             let others = Config {
                 connection_limit: object.config.connection_limit.filter(|most| *most == 0),
                 ..object.config.clone()
             };
             if !others.is_default()
-                || role.member_of.iter().any(|of| is_predefined(of.role))
+                || (role.member_of.iter())
+                    .any(|of| is_predefined(of.role) || of.forbids_set && !of.is_admin)
                 || !role.is_superuser && (has_own_rights || has_attributes)
             {
                 return Ok(None);

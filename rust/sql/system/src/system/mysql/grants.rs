@@ -149,6 +149,7 @@ pub(super) fn rows(listing: &Listing<'_>) -> Result<Rows> {
         let granted = granted.filter_map(|of| objects.get(of.role));
         let mut names = Vec::from_iter(granted.map(|of| account(&of.name.name)));
         names.sort();
+        names.dedup();
         if !names.is_empty() {
             lines.push(format!(
                 "GRANT {} TO {}{option}",
