@@ -75,6 +75,10 @@ impl AnyCall for InThread {
 struct SlowCommit(Py<CancelCommit>);
 
 impl AnyCall for SlowCommit {
+    fn is_commit(&self) -> bool {
+        true
+    }
+
     fn resume<'py>(
         &mut self,
         py: Python<'py>,
@@ -278,7 +282,8 @@ impl AsyncTransaction {
         let submitted = match core.try_submit().or_raise(py)? {
             Progress::Done(submitted) => submitted,
             Progress::Durable(held) => return slow(Progress::Durable(held)),
-            Progress::Lock(_) | Progress::Blocked => return slow(Progress::Blocked),
+            Progress::Lock(wait) => return slow(Progress::Lock(wait)),
+            Progress::Blocked => return slow(Progress::Blocked),
         };
         give_back_soon();
         if submitted.is_durable(core.db.cluster(py)?) {

@@ -3,12 +3,13 @@
 //! - What waits for a row's lock waits without a thread: hundreds of tasks may wait for one row, and a thread pool full of
 //!   them would leave no thread to whoever is to give the lock back. The wake-up comes through the volume's completions, as a
 //!   durable commit's does; then the operation is tried again.
+//! - A commit waits in the same way for the commit gate.
 //! - An error waits in the same way until the commit that caused it is durable.
 //! - An operation that waits for a page continues in the loop's thread pool until it is done or meets one of those waits.
 //! - The operations of one transaction are done one after the other, in the order in which they were called.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, ThreadId};
 use std::time::Instant;
@@ -23,12 +24,13 @@ use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyDict, PyTuple};
 
 use crate::convert::errors::raise;
+use crate::event_loop::cancel::CancelCommit;
 use crate::event_loop::in_flight::InFlight;
 use crate::event_loop::ready::{Failed, Ready, Unseen};
 use crate::event_loop::running_loop;
 use crate::exceptions::{Raise, is_a};
 use crate::interpreter::hooks::hooks;
-use crate::session::raise_session;
+use crate::session::{OrRaise, raise_session};
 use crate::statement::ops::Operation;
 use crate::statement::txn::{AnyCall, Call, Core};
 
@@ -265,6 +267,9 @@ impl AsyncCore {
         let future = self.new_future(&event_loop)?;
         let pending = Pending {
             txn: self.clone(),
+            is_at_gate: AtomicBool::new(
+                call.is_commit() && matches!(first, Some(Progress::Lock(_))),
+            ),
             call: Mutex::new(Some(Box::new(call))),
             future: future.clone().unbind(),
             event_loop: event_loop.unbind(),
@@ -336,6 +341,8 @@ struct Awaited {
 #[pyclass(module = "aurora_engine._engine", frozen)]
 pub struct Pending {
     txn: Arc<AsyncCore>,
+    /// Whether it is a commit that waits for a lock on the loop. Its transaction is still open.
+    is_at_gate: AtomicBool,
     call: Mutex<Option<Box<dyn AnyCall>>>,
     future: Py<PyAny>,
     event_loop: Py<PyAny>,
@@ -356,6 +363,10 @@ impl Pending {
     fn leave_line(slf: &Bound<'_, Self>) -> PyResult<()> {
         let (py, this) = (slf.py(), slf.get());
         this.stop_waiting(py);
+        if this.is_at_gate.swap(false, Ordering::Relaxed) {
+            // It was canceled or has timed out, and a commit ends its transaction whatever the outcome.
+            this.txn.core.roll_back(py);
+        }
         this.txn.next(py, slf)
     }
 
@@ -393,6 +404,9 @@ impl Pending {
         if this.is_done(py)? {
             return Ok(());
         }
+        if this.is_at_gate.swap(false, Ordering::Relaxed) {
+            return Pending::submit_again(slf).or_else(|error| this.resolve(py, Err(error)));
+        }
         let Some(mut call) = this.call.lock().take() else {
             return Ok(());
         };
@@ -402,6 +416,26 @@ impl Pending {
             Ok(waits) => Pending::go_on(slf, waits),
             Err(error) => this.resolve(py, Err(error)),
         }
+    }
+
+    /// Tries a commit again once the gate has opened.
+    fn submit_again(slf: &Bound<'_, Self>) -> PyResult<()> {
+        let (py, this) = (slf.py(), slf.get());
+        let submitted = match this.txn.core.try_submit().or_raise(py)? {
+            Progress::Done(submitted) => submitted,
+            Progress::Lock(wait) => {
+                this.is_at_gate.store(true, Ordering::Relaxed);
+                return Pending::go_on(slf, Progress::Lock(wait));
+            }
+            Progress::Durable(held) => return Pending::go_on(slf, Progress::Durable(held)),
+            Progress::Blocked => return Pending::go_on(slf, Progress::Blocked),
+        };
+        let (event_loop, future) = (this.event_loop.bind(py), this.future.bind(py));
+        if let Some(commit) = submitted.forwarded() {
+            let cancel = future.getattr(intern!(py, "on_cancel"))?;
+            cancel.cast::<CancelCommit>()?.get().set_commit(py, commit);
+        }
+        (this.txn.in_flight).wait(event_loop, future, &this.txn.core, submitted)
     }
 
     /// The lock has come, or the cluster has closed.

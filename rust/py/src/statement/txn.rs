@@ -169,6 +169,11 @@ impl<O: Operation> Call<O> {
 
 /// A [`Call`] of any operation.
 pub trait AnyCall: Send {
+    /// Whether the call commits the transaction.
+    fn is_commit(&self) -> bool {
+        false
+    }
+
     /// See [`Transaction::poll`]. By default the call needs a thread.
     fn poll<'py>(&mut self, _: Python<'py>, _: &Core) -> PyResult<Progress<Bound<'py, PyAny>>> {
         Ok(Progress::Blocked)

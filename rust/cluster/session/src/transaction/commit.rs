@@ -165,9 +165,10 @@ impl Transaction {
         self.db.cluster().ok()?.member().filter(|it| it.forwards())
     }
 
-    /// As [`Transaction::submit`], without blocking. It never returns `Lock`.
+    /// As [`Transaction::submit`], without blocking.
     ///
-    /// After `Blocked` the transaction is still open: call `submit` or `commit` in a thread.
+    /// After `Lock` the transaction is still open: try again once the lock has come. After `Blocked` it is open too: call
+    /// `submit` or `commit` in a thread.
     pub fn try_submit(&self) -> Result<Progress<Submitted>> {
         self.db.cluster()?;
         let Some(mut state) = self.state.try_lock() else {
@@ -195,9 +196,8 @@ impl Transaction {
         let outcome = match self.db.attempt(None, |engine| self.submit_at(engine, txn)) {
             Ok(Ok(Some(submitted))) => Ok(Progress::Done(submitted)),
             Ok(Err(Wait::Failure(held))) => Ok(Progress::Durable(held)),
-            Ok(Ok(None) | Err(Wait::Lock(_) | Wait::Storage { .. })) => {
-                return Ok(Progress::Blocked);
-            }
+            Ok(Err(Wait::Lock(wait))) => return Ok(Progress::Lock(wait)),
+            Ok(Ok(None) | Err(Wait::Storage { .. })) => return Ok(Progress::Blocked),
             Err(error) => Err(error),
         };
         *state = State::Ended;

@@ -161,8 +161,8 @@ impl Ddl<'_> {
                 let table = alteration()?.table;
                 let is_virtual =
                     (table.columns.iter()).any(|of| of.is_virtual && of.name == *column);
-                let is_part_of_tree =
-                    parent_id(table.table()).is_some() || alter.is_only && table.table().is_partitioned;
+                let is_part_of_tree = parent_id(table.table()).is_some()
+                    || alter.is_only && table.table().is_partitioned;
                 if is_virtual && is_part_of_tree {
                     return Err(own_virtual_expression());
                 }
