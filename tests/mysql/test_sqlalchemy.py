@@ -97,7 +97,7 @@ def test_the_inspector_reads_what_was_declared(engine, served):
     served.db.sql("CREATE VIEW adults AS SELECT id FROM users WHERE age >= 18", dialect="mysql")
     inspector = sa.inspect(engine)
     assert (inspector.get_table_names(), inspector.get_view_names()) == (["orders", "users"], ["adults"])
-    assert inspector.get_schema_names() == ["aurora", "information_schema", "mysql"]
+    assert inspector.get_schema_names() == ["aurora", "information_schema", "mysql", "performance_schema"]
     columns = {column["name"]: column for column in inspector.get_columns("users")}
     assert (columns["id"]["type"].unsigned, columns["id"]["autoincrement"]) == (True, True)
     assert (columns["mood"]["type"].enums, columns["mood"]["default"]) == (["sad", "happy"], "'happy'")

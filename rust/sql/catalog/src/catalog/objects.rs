@@ -52,10 +52,6 @@ pub struct Object {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "objects are few, and shared behind an `Arc`"
-)]
 pub enum ObjectBody {
     Database,
     Schema,

@@ -95,7 +95,7 @@ fn joined(parts: &[&str]) -> String {
 fn column_number(env: &mut Env<'_, '_>, relation: u32, name: &str) -> Result<i64> {
     let d = env.directory()?;
     let position = d.attributes(relation).iter().position(|of| of.name == name);
-    let position = position.ok_or_else(|| no_column_in(&d.relation_text(relation), name))?;
+    let position = position.ok_or_else(|| no_column_in(d.relation_text(relation), name))?;
     Ok(position as i64 + 1)
 }
 
