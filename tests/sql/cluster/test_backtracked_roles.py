@@ -19,7 +19,7 @@ from tests.support import eventually
 
 DENIED, NO_LOGIN = "42501", "28000"
 ROLES = "SELECT a::text FROM pg_authid a WHERE rolname <> 'gone' ORDER BY oid"
-MEMBERS = "SELECT * FROM pg_auth_members ORDER BY 1, 2"
+MEMBERS = "SELECT roleid, member, grantor, admin_option FROM pg_auth_members ORDER BY 1, 2"
 
 
 def change_roles_after_a_snapshot(db):
