@@ -177,7 +177,7 @@ def argument_lists(call: Call) -> list[tuple[int, ...]]:
     picks = [tuple(min(at, 1, count - 1) for at, count in enumerate(counts))]
     picks += [tuple(at % count for count in counts) for at in range(max(counts))]
     picks += [tuple(map(chance.randrange, counts)) for _ in range(4 * len(counts))]
-    return list(dict.fromkeys(picks))[: size(quick=4, full=100)]
+    return list(dict.fromkeys(picks))
 
 
 def statement(call: Call) -> str:
@@ -192,7 +192,10 @@ def statement(call: Call) -> str:
 
 def faults_of(call: Call, session: au.SqlSession) -> Iterator[str]:
     text, states = statement(call), set()
-    for picks in argument_lists(call):
+    for number, picks in enumerate(argument_lists(call)):
+        # A function may itself report a syntax error, as for its options, so go on until one call has reached it.
+        if number >= size(quick=4, full=100) and not states <= NOT_CALLED:
+            break
         # The parent shows this line if the process dies.
         print(text, picks, flush=True)
         arguments = [choices(call.dialect, ty)[at] for ty, at in zip(call.types, picks, strict=True)]
