@@ -34,12 +34,15 @@ impl Interval {
             None => sum.read_words(text, style),
         };
         match outcome.and_then(|()| sum.check()) {
-            Ok(()) => Interval::checked(
-                sum.years as i64 * 12 + sum.months as i64,
-                sum.days as i64,
-                sum.micros,
-            )
-            .map(|value| fields.truncate(value)),
+            Ok(()) => {
+                let months = sum.years as i64 * 12 + sum.months as i64;
+                let (days, infinite) = (sum.days as i64, Interval::infinite(months < 0));
+                // The extremes of all three fields stand for infinity, and release 0.3 may have stored their text.
+                if (months, days, sum.micros) == infinite.wide() {
+                    return Ok(infinite);
+                }
+                Interval::checked(months, days, sum.micros).map(|value| fields.truncate(value))
+            }
             Err(Fault::Range) => Err(SqlState::INTERVAL_FIELD_OVERFLOW
                 .error(format!("interval field value out of range: \"{text}\""))),
             Err(fault) => Err(fault.error(Type::Interval, text)),
