@@ -87,7 +87,7 @@ impl Binder<'_> {
         uses.object_type
     }
 
-    /// Gives a type to a use that had none when it was bound. Another use may have got one since.
+    /// Sets the type of a parameter that was untyped when this reference was bound. Another reference may have set it since.
     pub(super) fn deduce(&mut self, index: usize, ty: Type) -> Result<()> {
         let known = self.parameters[index];
         if known == Type::Unknown {
