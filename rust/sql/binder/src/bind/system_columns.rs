@@ -320,7 +320,7 @@ impl Binder<'_> {
         {
             return self.search_in(value, rows.query.clone());
         }
-        if array.has_subquery() {
+        if array.has_subquery() || key.len() > 1 && !array.is_volatile() {
             let (slot, unnest) = (
                 self.new_slot("ctid"),
                 resolve_function("unnest", &[array.ty])?,

@@ -1,5 +1,6 @@
 //! `tid` and `xid`, the types of the system columns.
 
+use super::tid_aliases::{is_alias, resolved};
 use crate::builtins::aggregate::basic::{greatest, least};
 use crate::cast::rules::Coercion;
 use crate::error::{Error, Result};
@@ -16,12 +17,13 @@ pub static TID: CustomType = CustomType {
     length: 6,
     alignment: "s",
     storage: "p",
-    receive: |_, input, _| {
-        Ok(Datum::custom(Tid {
+    receive: |context, input, _| {
+        let id = Tid {
             key: Vec::new(),
             block: u32::from_be_bytes(input.take()?),
             offset: u16::from_be_bytes(input.take()?),
-        }))
+        };
+        resolved(context.tid_aliases.as_deref(), id).map(Datum::custom)
     },
     functions: &[
         aggregate("min(tid) tid", least),
@@ -111,30 +113,36 @@ fn unsigned(text: &str) -> Option<u32> {
 /// one, so 0 puts the value beyond all blocks, where earlier releases had it.
 const KEY_PREFIX: &str = "9999999999";
 
-fn parse_tid(_: &Context, text: &str, ty: Type) -> Result<Datum> {
-    let read = || {
-        // As in PostgreSQL, the text around the parentheses is ignored. Some clients leave quotes there.
-        let (numbers, _) = text.split_once('(')?.1.split_once(')')?;
-        let (block, offset) = numbers.split_once(',')?;
-        if let Some(digits) = block
-            .strip_prefix(KEY_PREFIX)
-            .filter(|digits| !digits.is_empty())
-        {
-            let bytes = (0..digits.len())
-                .step_by(3)
-                .map(|at| digits.get(at..at + 3)?.parse::<u8>().ok());
-            let block = offset.parse::<u32>().ok()?.wrapping_sub(1);
-            return Some(Tid::with_key(block, bytes.collect::<Option<_>>()?));
-        }
-        Some(Tid {
-            key: Vec::new(),
-            block: unsigned(block)?,
-            offset: trim(offset).parse().ok()?,
-        })
-    };
-    read()
-        .map(Datum::custom)
-        .ok_or_else(|| Error::invalid_input(ty, text))
+fn read_tid(text: &str) -> Option<Tid> {
+    // As in PostgreSQL, the text around the parentheses is ignored. Some clients leave quotes there.
+    let (numbers, _) = text.split_once('(')?.1.split_once(')')?;
+    let (block, offset) = numbers.split_once(',')?;
+    if let Some(digits) = block
+        .strip_prefix(KEY_PREFIX)
+        .filter(|digits| !digits.is_empty())
+    {
+        let bytes = (0..digits.len())
+            .step_by(3)
+            .map(|at| digits.get(at..at + 3)?.parse::<u8>().ok());
+        let block = offset.parse::<u32>().ok()?.wrapping_sub(1);
+        return Some(Tid::with_key(block, bytes.collect::<Option<_>>()?));
+    }
+    Some(Tid {
+        key: Vec::new(),
+        block: unsigned(block)?,
+        offset: trim(offset).parse().ok()?,
+    })
+}
+
+fn parse_tid(context: &Context, text: &str, ty: Type) -> Result<Datum> {
+    let id = read_tid(text).ok_or_else(|| Error::invalid_input(ty, text))?;
+    resolved(context.tid_aliases.as_deref(), id).map(Datum::custom)
+}
+
+/// Whether the text of a `tid`, or of an array of them, has an alias, which only its session can read.
+pub fn has_tid_alias(text: &str, ty: Type) -> bool {
+    let mut ids = text.split_inclusive(')').filter_map(read_tid);
+    ty.scalar() == TID.ty() && ids.any(|id| is_alias(&id))
 }
 
 fn parse_xid(_: &Context, text: &str, ty: Type) -> Result<Datum> {
@@ -166,11 +174,12 @@ impl CustomValue for Tid {
         ))
     }
 
-    fn send(&self, _: &Context, out: &mut Vec<u8>) -> Result<()> {
-        match self.key.is_empty() {
-            true => self.sort_key(out),
-            false => Err(
-                Error::unsupported("the binary form of ctid for this primary key")
+    fn send(&self, context: &Context, out: &mut Vec<u8>) -> Result<()> {
+        match &context.tid_aliases {
+            _ if self.key.is_empty() => self.sort_key(out),
+            Some(aliases) => aliases.alias_of(self)?.sort_key(out),
+            None => Err(
+                Error::unsupported("the binary form of this ctid outside a session")
                     .with_hint("cast it to text"),
             ),
         }

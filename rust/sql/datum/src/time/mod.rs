@@ -20,6 +20,7 @@ pub(crate) mod zone;
 use std::fmt;
 use std::sync::Arc;
 
+use crate::custom::TidAliases;
 use crate::error::{Error, Result};
 use crate::search_settings::SearchSettings;
 use crate::seeded::SeededRandom;
@@ -44,6 +45,8 @@ pub struct Context {
     pub sql_mode: SqlMode,
     /// The session's generator for `setseed`.
     pub random: Option<Arc<SeededRandom>>,
+    /// What the session has sent for a `ctid` that the binary form cannot hold.
+    pub tid_aliases: Option<Arc<TidAliases>>,
     /// The settings of text search, unless they are the defaults.
     pub search: Option<Arc<SearchSettings>>,
     /// Whether the texts that it reads come from a table, and not from a user.

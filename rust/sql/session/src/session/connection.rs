@@ -250,8 +250,7 @@ impl Session {
         if outcome.is_err() {
             self.fail();
         } else if self.block.is_none() {
-            self.state.exports.lock().clear();
-            self.state.advisory_locks.lock().end_transaction();
+            self.state.end_transaction();
         }
         outcome
     }
@@ -332,9 +331,8 @@ impl Session {
             self.settings.count_transaction(false);
         }
         self.state.outbox.lock().take();
-        self.state.exports.lock().clear();
         self.portals.end_transaction();
-        self.state.advisory_locks.lock().end_transaction();
+        self.state.end_transaction();
     }
 
     /// Sets the settings that apply between transactions.

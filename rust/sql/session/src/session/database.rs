@@ -189,6 +189,7 @@ impl SqlDatabase {
         let transaction_us = transaction_us.unwrap_or(statement_us);
         Context {
             random: settings.session.as_ref().map(|of| of.random.clone()),
+            tid_aliases: settings.session.as_ref().map(|of| of.tid_aliases.clone()),
             zone: settings.zone.clone(),
             search: settings.search.clone(),
             styles: settings.styles,

@@ -27,6 +27,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
 
+use aurora_datum::custom::TidAliases;
 use aurora_datum::{Context, Datum, Error, Result, SeededRandom, Type};
 use aurora_session::Backend;
 use aurora_sql_plan::OutputColumn;
@@ -213,6 +214,7 @@ pub struct SessionState {
     /// The cursors that DECLARE has made, by name. An entry is dead once its cursor is closed.
     pub cursors: Mutex<FxHashMap<String, Weak<CurrentRows>>>,
     pub random: Arc<SeededRandom>,
+    pub tid_aliases: Arc<TidAliases>,
     pub mysql: Mutex<MySqlState>,
     /// When `transaction_timeout` ends the last transaction that has had that limit.
     pub transaction_deadline: Mutex<Option<std::time::Instant>>,
@@ -229,6 +231,13 @@ impl SessionState {
             advisory_locks: Mutex::new(AdvisoryLocks::new(claims.claimant())),
             ..SessionState::default()
         }
+    }
+
+    /// Releases what lasts until the end of a transaction.
+    pub fn end_transaction(&self) {
+        self.exports.lock().clear();
+        self.advisory_locks.lock().end_transaction();
+        self.tid_aliases.end_transaction();
     }
 
     /// Only a client on the network gets notices.

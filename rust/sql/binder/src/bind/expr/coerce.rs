@@ -1,5 +1,6 @@
 //! Casts, the types of literals and parameters, and constant folding.
 
+use aurora_datum::custom::has_tid_alias;
 use aurora_datum::{
     Coercion, Context, Datum, Error, Field, Modifier, NAME_BYTES_MAX, Result, SqlState, Type,
     Volatility, coercion, common_type,
@@ -100,7 +101,9 @@ impl Binder<'_> {
                     return Ok(Expr::constant(Datum::text(name), to));
                 }
             }
-            (ExprKind::Constant(Datum::Text(text)), Type::Unknown, _) => {
+            (ExprKind::Constant(Datum::Text(text)), Type::Unknown, _)
+                if !has_tid_alias(text, to) =>
+            {
                 let parsed = self.read_literal(text, to)?;
                 if !depends_on_session(text, to) || self.has_constants() && !reads_clock(text, to) {
                     return Ok(Expr::constant(parsed, to).derived(value.shape.collation));
