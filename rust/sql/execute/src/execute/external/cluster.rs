@@ -7,6 +7,7 @@ use aurora_runtime::{SnapshotInfo, Target};
 use aurora_session::{Actor, Database, LocalSource, LogSource, OwnerCall, admin, block};
 use aurora_sql_catalog::count_catalog_work;
 use aurora_sql_syntax::error::fail;
+use aurora_sql_system::settings::AURORA_VERSION;
 
 use super::call::{Scalar, Set, text};
 use crate::execute::env::Env;
@@ -14,7 +15,7 @@ use crate::execute::expression::invocation::runner_in;
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
-    ("aurora_version() text stable", |_, _| Ok(Datum::text(env!("CARGO_PKG_VERSION")))),
+    ("aurora_version() text stable", |_, _| Ok(Datum::text(AURORA_VERSION))),
     ("aurora_lsn() int8 stable", |env, _| env.snapshot().map(lsn)),
     ("aurora_stat_catalog_work() int8 volatile", |_, _| Ok(Datum::Int(count_catalog_work(0) as i64))),
     ("aurora_snapshot(text) int8 volatile", |env, a| {
