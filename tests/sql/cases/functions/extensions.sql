@@ -55,17 +55,12 @@ SELECT crypt('a', '');
 
 CREATE EXTENSION unaccent;
 = CREATE EXTENSION
--- Indexes store these results, so they stay those of PostgreSQL 15.
 SELECT unaccent('Crème brûlée, Łódź, Straße, Ærø, ёй, ά, ½ “x” 日本'), unaccent('public.unaccent', U&'e\0301');
 : unaccent text | unaccent text
 | Creme brulee, Lodz, Strasse, AEro, ей, α,  1/2 "x" 日本 | e
-~ : unaccent text | unaccent text
-~ | Creme brulee, Lodz, Strasse, AEro, ей, α, 1/2 "x" 日本 | e
 SELECT md5(unaccent(string_agg(chr(n), '' ORDER BY n))) FROM generate_series(1, 13400) n;
 : md5 text
 | 514ef89d09b4d056a4bb29cd8aa2ef3a
-~ : md5 text
-~ | 250a32ff2ef3acf3cfb9c500ba6f1e90
 SELECT unaccent('none', 'a');
 ! 42704
 

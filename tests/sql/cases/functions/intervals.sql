@@ -72,18 +72,6 @@ SELECT f, date_part(f, interval '123 years 11 mons 3 days 28:05:06.789'), date_p
 | quarter | 4 | -1
 | second | 6.789 | -1.5
 | year | 123 | -1
-~ : f text | date_part double precision | date_part double precision
-~ | century | 1 | 0
-~ | day | 3 | 0
-~ | decade | 12 | 0
-~ | epoch | 3910457106.789 | -36741601.5
-~ | hour | 28 | 0
-~ | milliseconds | 6789 | -1500
-~ | minute | 5 | 0
-~ | month | 11 | -2
-~ | quarter | 4 | 1
-~ | second | 6.789 | -1.5
-~ | year | 123 | -1
 SELECT extract(epoch FROM interval '1 day 1.5 sec'), date_trunc('hour', interval '1 day 02:47'), date_trunc('year', interval '27 mons 3 days');
 : extract numeric | date_trunc interval | date_trunc interval
 | 86401.500000 | 1 day 02:00:00 | 2 years

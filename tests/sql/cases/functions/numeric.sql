@@ -55,12 +55,9 @@ SELECT 1::numeric(1001);
 SELECT sqrt(2.0), sqrt(0.0), sqrt(1e10), sqrt(0.0001), sqrt(123456789012345678901234567890);
 : sqrt numeric | sqrt numeric | sqrt numeric | sqrt numeric | sqrt numeric
 | 1.414213562373095 | 0.000000000000000 | 100000.00000000000 | 0.01000000000000000 | 351364182882014.4
--- Indexes store these results, so they stay those of PostgreSQL 15.
 SELECT 2.0 ^ 10, 2.0 ^ -2, 1.05 ^ 30, (-2.0) ^ 3, 0.0 ^ 0, 10.0 ^ 30, 0.5 ^ 100;
 : ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric
 | 1024.0000000000000 | 0.2500000000000000 | 4.3219423751506620 | -8.0000000000000000 | 1.0000000000000000 | 1000000000000000000000000000000.0 | 0.0000000000000000000000000000007888609052210118
-~ : ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric
-~ | 1024.0000000000000000 | 0.2500000000000000 | 4.3219423751506620 | -8.0000000000000000 | 1.0000000000000000 | 1000000000000000000000000000000.0000000000000000 | 0.0000000000000000
 SELECT 2 ^ 0.5, 100 ^ 0.5, 10000 ^ 2.5, 0.001 ^ 1.5, 0 ^ 0.5, 1.0000000001 ^ 10000000000;
 : ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric | ?column? numeric
 | 1.4142135623730950 | 10.000000000000000 | 10000000000.000000 | 0.00003162277660168379 | 0.0000000000000000 | 2.7182818283231311

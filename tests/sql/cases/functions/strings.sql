@@ -124,9 +124,6 @@ SELECT int8send(-2), float4send(1.5), uuid_send('00010203-0405-0607-0809-0a0b0c0
 : int8send bytea | float4send bytea | uuid_send bytea
 | \xfffffffffffffffe | \x3fc00000 | \x000102030405060708090a0b0c0d0e0f
 
--- Indexes store these results, so the characters after Unicode 14 stay as they are.
 select normalize(U&'e\0301\+01E030\+01E08F\0323e\0301', nfkc)::bytea, U&'\+01CCD6' is nfkd normalized, normalize(U&'\+0105D2\0307', nfc)::bytea;
 : normalize bytea | is_normalized boolean | normalize bytea
 | \xc3a9d0b0cca3f09e828fc3a9 | f | \xf0909789
-~ : normalize bytea | is_normalized boolean | normalize bytea
-~ | \xc3a9f09e80b0f09e828fcca3c3a9 | t | \xf0909792cc87

@@ -126,6 +126,35 @@ SELECT ts_lexize('english_stem', 'Copies'), ts_lexize('english_stem', 'the'), co
 : ts_lexize text[] | ts_lexize text[] | count bigint
 | {copi} | {} | 23
 
+SELECT d, w, ts_lexize((d || '_stem')::regdictionary, w) FROM (VALUES ('english', 'added erring offings ads hopping'),
+('german', 'Lehrerinnen Mängeln ökosystem Muenchen Quelle gerettet Kenntnisse Freundlichkeit heißesten Beleidigung'),
+('swedish', 'nervöst röstig kvartalet'), ('romanian', 'considerație'), ('italian', 'divano'), ('french', 'qu''elle l'''),
+('turkish', 'erol''la')) AS v (d, words), string_to_table(words, ' ') w;
+: d text | w text | ts_lexize text[]
+| english | added | {add}
+| english | erring | {err}
+| english | offings | {off}
+| english | ads | {ad}
+| english | hopping | {hop}
+| german | Lehrerinnen | {lehr}
+| german | Mängeln | {mangel}
+| german | ökosystem | {okosystem}
+| german | Muenchen | {munch}
+| german | Quelle | {quell}
+| german | gerettet | {gerettet}
+| german | Kenntnisse | {kenntnis}
+| german | Freundlichkeit | {freundlich}
+| german | heißesten | {heiss}
+| german | Beleidigung | {beleid}
+| swedish | nervöst | {nervös}
+| swedish | röstig | {röst}
+| swedish | kvartalet | {kvartalet}
+| romanian | considerație | {consider}
+| italian | divano | {divan}
+| french | qu'elle | {elle}
+| french | l' | {l'}
+| turkish | erol'la | {erol}
+
 SELECT c, to_tsvector(c::regconfig, 'die Katzen') FROM unnest(ARRAY['german', 'simple']) c;
 : c text | to_tsvector tsvector
 | german | 'katz':2

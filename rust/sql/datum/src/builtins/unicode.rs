@@ -69,32 +69,23 @@ fn normalized(a: &[Datum]) -> Result<String> {
     watched.map(|()| out)
 }
 
-/// The ranges with the characters after Unicode 14.0 that decompose, compose or are reordered. They stay as they
-/// are, as in PostgreSQL 15, because indexes store the results.
+/// The ranges with the characters after Unicode 16.0 that decompose, compose or are reordered. PostgreSQL does not know
+/// them, so they stay as they are.
 const NEWER: &[(char, char)] = &[
     ('\u{558}', '\u{558}'),
     ('\u{58B}', '\u{58C}'),
     ('\u{5C8}', '\u{5C9}'),
-    ('\u{897}', '\u{897}'),
     ('\u{1ACF}', '\u{1AF0}'),
     ('\u{209D}', '\u{209F}'),
     ('\u{A7F1}', '\u{A7F1}'),
-    ('\u{105C9}', '\u{105E4}'),
     ('\u{107BB}', '\u{107BF}'),
-    ('\u{10D69}', '\u{10D6D}'),
-    ('\u{10ECB}', '\u{10EFF}'),
-    ('\u{11382}', '\u{113D0}'),
-    ('\u{11F41}', '\u{11F42}'),
-    ('\u{1611E}', '\u{1612F}'),
-    ('\u{16D63}', '\u{16D6A}'),
+    ('\u{10ECB}', '\u{10EFB}'),
     ('\u{1B123}', '\u{1B126}'),
-    ('\u{1CCD6}', '\u{1CCF9}'),
     ('\u{1D127}', '\u{1D128}'),
     ('\u{1D250}', '\u{1D281}'),
     ('\u{1D6A6}', '\u{1D6A6}'),
     ('\u{1DF95}', '\u{1DFFF}'),
-    ('\u{1E030}', '\u{1E08F}'),
-    ('\u{1E4EC}', '\u{1E6F5}'),
+    ('\u{1E6C0}', '\u{1E6F5}'),
 ];
 
 fn is_newer(c: char) -> bool {

@@ -218,7 +218,7 @@ impl Numeric {
             );
         }
         let magnitude = match exponent.unscaled_at(0).and_then(|n| i32::try_from(n).ok()) {
-            Some(exponent) => self.abs().integer_power(exponent)?,
+            Some(whole) => (self.abs()).integer_power(whole, self.scale().max(exponent.scale()))?,
             None if self.is_zero() => Numeric::ZERO.round(SIGNIFICANT_DIGITS)?,
             None => self.abs().real_power(exponent)?,
         };
@@ -248,13 +248,15 @@ impl Numeric {
         fixed.to_numeric(&fixed.exp(&product)?, scale)
     }
 
-    /// The scale is that of PostgreSQL 15, because indexes store the results.
-    fn integer_power(&self, exponent: i32) -> Result<Numeric> {
-        let scale = inexact_scale(0, self.scale());
+    fn integer_power(&self, exponent: i32, least_scale: u16) -> Result<Numeric> {
+        let first = match self.is_zero() {
+            true => 0,
+            false => (self.rough_log10() * f64::from(exponent)) as i64,
+        };
+        let scale = inexact_scale(first, least_scale);
         if exponent == 0 {
             return Numeric::ONE.round(scale);
         }
-        let first = (self.rough_log10() * f64::from(exponent)) as i64;
         if self.is_zero() || first < -scale - 2 {
             return Numeric::ZERO.round(scale);
         }

@@ -8,7 +8,7 @@ use rust_stemmers::Algorithm as Older;
 use rustc_hash::FxHashSet;
 use snowball_stemmers_rs::Algorithm as Newer;
 
-use super::french;
+use super::{french, german};
 use crate::builtins::extensions::unaccent::without_accents;
 use crate::builtins::strings::lower;
 use crate::error::{Error, Result, SqlState};
@@ -19,13 +19,13 @@ use crate::value::Datum;
 /// A longer token is not a word of any language, and is not stemmed.
 const STEMMED_BYTES_MAX: usize = 1000;
 
-/// Indexes store the stems, so they stay those of Snowball 2.2. One crate is older and one is newer, so each language uses the one that agrees with it.
+/// PostgreSQL has a state of Snowball between 2.2 and 3.0. One crate is older and one is newer, so each language uses the
+/// one that agrees with it.
 #[derive(Clone, Copy)]
 enum Stemmer {
     Older(Older),
     Newer(Newer),
-    French,
-    Lithuanian,
+    Own(fn(&str) -> Cow<'_, str>),
 }
 
 /// The OIDs follow from the positions, so a new language goes last.
@@ -36,27 +36,27 @@ const LANGUAGES: [(&str, Stemmer); 29] = [
     ("catalan", Stemmer::Newer(Newer::Catalan)),
     ("danish", Stemmer::Newer(Newer::Danish)),
     ("dutch", Stemmer::Older(Older::Dutch)),
-    ("english", Stemmer::Older(Older::English)),
+    ("english", Stemmer::Own(english_stem)),
     ("finnish", Stemmer::Newer(Newer::Finnish)),
-    ("french", Stemmer::French),
-    ("german", Stemmer::Older(Older::German)),
+    ("french", Stemmer::Own(|word| french::stem(word).into())),
+    ("german", Stemmer::Own(|word| german::stem(word).into())),
     ("greek", Stemmer::Newer(Newer::Greek)),
     ("hindi", Stemmer::Newer(Newer::Hindi)),
     ("hungarian", Stemmer::Older(Older::Hungarian)),
     ("indonesian", Stemmer::Newer(Newer::Indonesian)),
     ("irish", Stemmer::Newer(Newer::Irish)),
-    ("italian", Stemmer::Older(Older::Italian)),
-    ("lithuanian", Stemmer::Lithuanian),
+    ("italian", Stemmer::Newer(Newer::Italian)),
+    ("lithuanian", Stemmer::Own(lithuanian_stem)),
     ("nepali", Stemmer::Newer(Newer::Nepali)),
     ("norwegian", Stemmer::Older(Older::Norwegian)),
     ("portuguese", Stemmer::Older(Older::Portuguese)),
-    ("romanian", Stemmer::Older(Older::Romanian)),
+    ("romanian", Stemmer::Newer(Newer::Romanian)),
     ("russian", Stemmer::Newer(Newer::Russian)),
     ("serbian", Stemmer::Newer(Newer::Serbian)),
     ("spanish", Stemmer::Older(Older::Spanish)),
-    ("swedish", Stemmer::Older(Older::Swedish)),
+    ("swedish", Stemmer::Own(swedish_stem)),
     ("tamil", Stemmer::Newer(Newer::Tamil)),
-    ("turkish", Stemmer::Older(Older::Turkish)),
+    ("turkish", Stemmer::Newer(Newer::Turkish)),
     ("yiddish", Stemmer::Newer(Newer::Yiddish)),
     ("estonian", Stemmer::Newer(Newer::Estonian)),
 ];
@@ -103,13 +103,37 @@ impl Language {
         let stem = match LANGUAGES[usize::from(self.0)].1 {
             Stemmer::Older(of) => rust_stemmers::Stemmer::create(of).stem(&word),
             Stemmer::Newer(of) => snowball_stemmers_rs::Stemmer::create(of).stem(&word),
-            Stemmer::Lithuanian => lithuanian_stem(&word),
-            Stemmer::French => Cow::Owned(french::stem(&word)),
+            Stemmer::Own(stem) => stem(&word),
         };
         match stem {
             Cow::Owned(stem) if !stem.is_empty() => Cow::Owned(stem),
             _ => word,
         }
+    }
+}
+
+/// Keeps a double consonant after a first `a`, `e` or `o`, so that `added` gives `add`.
+fn english_stem(word: &str) -> Cow<'_, str> {
+    let stem = rust_stemmers::Stemmer::create(Older::English).stem(word);
+    let bare = word.strip_prefix('\'').unwrap_or(word);
+    match (stem.as_bytes(), bare.as_bytes()) {
+        ([b'a' | b'e' | b'o', last], [_, _, next, ..])
+            if last == next && b"bdfgmnprt".contains(last) =>
+        {
+            Cow::Owned(bare[..3].to_owned())
+        }
+        _ => stem,
+    }
+}
+
+/// Of Snowball 3's new rules, only the one that shortens `öst` applies.
+fn swedish_stem(word: &str) -> Cow<'_, str> {
+    let older = rust_stemmers::Stemmer::create(Older::Swedish).stem(word);
+    let shorter = older.strip_suffix('t').filter(|of| of.ends_with("ös"));
+    let newer = || snowball_stemmers_rs::Stemmer::create(Newer::Swedish).stem(word);
+    match shorter {
+        Some(shorter) if shorter == newer() => Cow::Owned(shorter.to_owned()),
+        _ => older,
     }
 }
 

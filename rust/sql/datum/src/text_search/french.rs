@@ -1,6 +1,8 @@
-//! The French stemmer of Snowball 2. Both stemmer crates have other versions, which differ on words like `égoïste`.
+//! PostgreSQL's French stemmer. Both stemmer crates have other versions, which differ on words like `égoïste`.
 //!
 //! While it runs, a capital marks a vowel that counts as a consonant, and `H` stands for the diaeresis of the next letter.
+
+use super::word::{Word, after, region_after};
 
 const NOUN_ENDINGS: &str = "ance iqUe isme able iste eux ances iqUes ismes ables istes atrice ateur ation atrices ateurs \
     ations logie logies usion ution usions utions ence ences ement ements ité ités if ive ifs ives eaux aux euse euses \
@@ -14,14 +16,12 @@ fn is_vowel(c: char) -> bool {
     "aeiouyâàëéêèïîôûù".contains(c)
 }
 
-struct Word {
-    text: String,
-    /// Where the regions start that Snowball calls RV, R1 and R2. A rule applies only to an ending inside its region.
-    regions: [usize; 3],
-}
-
 pub(super) fn stem(word: &str) -> String {
-    let mut word = Word::new(word);
+    let is_elided = |start: &str| "c d j l m n s t qu".split(' ').any(|of| of == start);
+    let mut word = Word::french(match word.split_once('\'') {
+        Some((start, rest)) if is_elided(start) && !rest.is_empty() => rest,
+        _ => word,
+    });
     if word.noun_ending() || word.verb_ending() {
         _ = word.replace("Y", 0, "i") || word.replace("ç", 0, "c");
     } else {
@@ -43,7 +43,7 @@ pub(super) fn stem(word: &str) -> String {
 }
 
 impl Word {
-    fn new(word: &str) -> Word {
+    fn french(word: &str) -> Word {
         let (mut letters, mut at) = (Vec::from_iter(word.chars()), 0);
         while at < letters.len() {
             match letters[at..] {
@@ -58,56 +58,13 @@ impl Word {
                 _ => at += 1,
             }
         }
-        let after = |from: usize, vowel: bool| {
-            (from..letters.len())
-                .find(|at| is_vowel(letters[*at]) == vowel)
-                .map_or(letters.len(), |at| at + 1)
-        };
         let rv = match letters[..] {
             [a, b, _, ..] if is_vowel(a) && is_vowel(b) => 3,
             ['p', 'a', 'r', ..] | ['c', 'o', 'l', ..] | ['t', 'a', 'p', ..] => 3,
-            _ => after(1, true),
+            _ => after(&letters, 1, is_vowel),
         };
-        let r1 = after(after(0, true), false);
-        let regions = [rv, r1, after(after(r1, true), false)]
-            .map(|count| letters[..count].iter().map(|c| c.len_utf8()).sum());
-        Word {
-            text: String::from_iter(letters),
-            regions,
-        }
-    }
-
-    fn has(&self, ending: &str, region: usize) -> bool {
-        self.text.ends_with(ending) && self.text.len() - ending.len() >= region
-    }
-
-    /// Empty if the word has none of the endings.
-    fn longest(&self, endings: &'static str, region: usize) -> &'static str {
-        endings
-            .split(' ')
-            .filter(|of| self.has(of, region))
-            .max_by_key(|of| of.len())
-            .unwrap_or("")
-    }
-
-    fn replace(&mut self, ending: &str, region: usize, new: &str) -> bool {
-        let applies = !ending.is_empty() && self.has(ending, region);
-        if applies {
-            self.text
-                .replace_range(self.text.len() - ending.len().., new);
-        }
-        applies
-    }
-
-    fn remove(&mut self, ending: &str, region: usize) -> bool {
-        self.replace(ending, region, "")
-    }
-
-    /// Whether the letter before an ending is in a region and passes a test.
-    fn follows(&self, ending: &str, region: usize, test: fn(char) -> bool) -> bool {
-        self.text
-            .get(region..self.text.len() - ending.len())
-            .is_some_and(|rest| rest.ends_with(test))
+        let r1 = region_after(&letters, 0, is_vowel);
+        Word::new(&letters, [rv, r1, region_after(&letters, r1, is_vowel)])
     }
 
     /// Removes an ending in R2, and otherwise respells it in a wider region.

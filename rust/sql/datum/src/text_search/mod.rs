@@ -16,6 +16,7 @@ mod dictionary;
 mod document;
 mod french;
 mod functions;
+mod german;
 mod headline;
 mod matching;
 pub(crate) mod query;
@@ -26,6 +27,7 @@ mod statistics;
 pub(crate) mod tokens;
 pub(crate) mod trigram;
 pub(crate) mod vector;
+mod word;
 
 pub use configuration::{BuiltIn, Configuration};
 pub use dictionary::{Dictionary, Language};

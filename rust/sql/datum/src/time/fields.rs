@@ -113,8 +113,7 @@ pub(crate) fn of_interval(name: &str, interval: Interval) -> Result<Option<Numer
         (Unit::Day, _) => Numeric::integer(days),
         (Unit::Week, _) => Numeric::integer(days / 7),
         (Unit::Month, _) => Numeric::integer(months % 12),
-        // For negative months this is the result of PostgreSQL 15, because indexes store it.
-        (Unit::Quarter, _) => Numeric::integer(months % 12 / 3 + 1),
+        (Unit::Quarter, _) => Numeric::integer(months % 12 / 3 + if months < 0 { -1 } else { 1 }),
         (_, Some(length)) => Numeric::integer(months / length),
         _ => {
             clock_field(unit, interval.micros).ok_or_else(|| inapplicable(name, Type::Interval))?

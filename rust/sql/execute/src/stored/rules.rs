@@ -1,6 +1,7 @@
 //! Tells on which outside rules the result of a SQL call can depend. A needless rule only costs a rebuild of an index,
 //! so a function of text depends on Unicode unless it is known not to.
 
+use aurora_datum::text_search::BuiltIn;
 use aurora_datum::{Datum, Type};
 use aurora_scan::expr::Rules;
 use aurora_sql_plan::stored::Code;
@@ -28,11 +29,24 @@ const IGNORE_UNICODE: &[&str] = &[
     "||",
 ];
 
+/// A call may depend on [`Rules::FORMS`] if its code has one of these.
+const FORM_WORDS: &[&str] = &[
+    "normalize",
+    "initcap",
+    "unaccent",
+    "pow",
+    "^",
+    "quarter",
+    "qtr",
+];
+
 /// The rules of a call with this code.
 pub(super) fn rules_of(code: &str) -> Rules {
     // The text also has the bodies of the routines that it calls.
     let text = code.to_ascii_lowercase();
-    let has_forms = text.contains("normalize") || text.contains("initcap");
+    let has_any = |words: &[&str]| words.iter().any(|word| text.contains(word));
+    let has_forms =
+        has_any(FORM_WORDS) || text.contains("\"routine\"") && has_any(&["to_ts", "ts_lexize"]);
     let Some(code) = Code::parse(code) else {
         return Rules::ALL;
     };
@@ -84,6 +98,12 @@ fn is_text(ty: Type) -> bool {
         )
 }
 
+/// Whether the value is a text search configuration other than `simple`.
+fn may_stem(value: &Expr) -> bool {
+    let is_simple = |of: &Datum| BuiltIn::named("simple").is_some_and(|own| own.value() == *of);
+    value.ty == Type::RegConfig && !matches!(&value.kind, ExprKind::Constant(of) if is_simple(of))
+}
+
 fn rules_of_call(name: &str, arguments: &[Expr], result: Type) -> Rules {
     if !arguments.iter().any(|of| is_text(of.ty)) {
         return Rules::NONE;
@@ -98,5 +118,6 @@ fn rules_of_call(name: &str, arguments: &[Expr], result: Type) -> Rules {
     let mut prefixes = ["collat", "mysql_", "spelled_as"].into_iter();
     let has_order = prefixes.any(|prefix| name.starts_with(prefix));
     when(!IGNORE_UNICODE.contains(&name), Rules::UNICODE)
+        | when(arguments.iter().any(may_stem), Rules::FORMS)
         | when(has_order && arguments.iter().any(is_zero), Rules::COLLATION)
 }

@@ -16,9 +16,12 @@ use crate::plan::{
     CASE_FUNCTIONS, Comparison, Expr, ExprKind, KEY_FUNCTIONS, Quantifier, RoutineCall, Slot,
 };
 
-/// An index holds the results of its functions. So a release that changes the result of an immutable function, a cast or
-/// a sort key must write a new version, and compute code of the older ones as before.
+/// A release that changes the result of an immutable function does not change this, but a version of the
+/// [`Rules`](aurora_scan::expr::Rules), so that the indexes are rebuilt.
 const VERSION: u32 = 1;
+
+/// The version of the stemmers and of `unaccent`.
+const LEXEMES: u32 = 2;
 
 /// An expression whose first slots are its arguments.
 pub struct Program {
@@ -47,6 +50,9 @@ pub struct Code {
     varying: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     lenient: bool,
+    /// In a generated `tsvector` column: the [`LEXEMES`] with which its values were computed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lexemes: Option<u32>,
 }
 
 /// See [`ExprKind`]. The names are stored.
@@ -140,6 +146,7 @@ impl Code {
             steps: Vec::new(),
             varying: program.is_varying,
             lenient: program.is_lenient,
+            lexemes: None,
         };
         code.arguments = program
             .arguments
@@ -163,6 +170,18 @@ impl Code {
     /// Whether the declaration of one of its types contains this name.
     pub fn names_type(&self, name: &str) -> bool {
         self.types.iter().any(|declared| declared.contains(name))
+    }
+
+    /// Whether it gives a `tsvector`, and lacks the mark of this release's stemmers.
+    pub fn has_outdated_lexemes(&self) -> bool {
+        let result = self.types.get(self.result);
+        self.lexemes != Some(LEXEMES) && result.is_some_and(|ty| ty == "tsvector")
+    }
+
+    pub(super) fn mark_lexemes(&mut self) {
+        if self.has_outdated_lexemes() {
+            self.lexemes = Some(LEXEMES);
+        }
     }
 
     pub fn replace_types(

@@ -131,6 +131,13 @@ impl Translator<'_> {
         self.call(expr, representation(column), false)
     }
 
+    /// The same for a generated column. Searches miss words that another stemmer has stored, so it records the stemmers'
+    /// version.
+    pub fn stored_value(&mut self, expr: &Expr, column: &SqlColumn) -> Option<Stored> {
+        let value = self.value_for(expr, column)?;
+        Some(with_codes(&value, &Code::mark_lexemes))
+    }
+
     /// The same for a generated column of MySQL's dialect.
     pub fn generated_value(
         &mut self,
@@ -268,22 +275,21 @@ pub fn with_types(
     replace: &dyn Fn(Type) -> Type,
     replace_copy: &dyn Fn(&Object) -> Object,
 ) -> Stored {
-    let retyped = |part: &Stored| {
+    with_codes(expr, &|code| code.replace_types(replace, replace_copy))
+}
+
+fn with_codes(expr: &Stored, edit: &dyn Fn(&mut Code)) -> Stored {
+    let edited = |part: &Stored| {
         let Stored::Sql(call, arguments) = part else {
             return None;
         };
         let mut code = Code::parse(&call.code)?;
-        code.replace_types(replace, replace_copy);
+        edit(&mut code);
         let call = SqlCall::new(code.text(), call.text.clone(), call.result, call.is_key);
-        Some(Stored::Sql(
-            Arc::new(call),
-            arguments
-                .iter()
-                .map(|of| with_types(of, replace, replace_copy))
-                .collect(),
-        ))
+        let arguments = arguments.iter().map(|of| with_codes(of, edit));
+        Some(Stored::Sql(Arc::new(call), arguments.collect()))
     };
-    let Ok(expr) = expr.replace::<Infallible>(&mut |part| Ok(retyped(part)));
+    let Ok(expr) = expr.replace::<Infallible>(&mut |part| Ok(edited(part)));
     expr
 }
 

@@ -58,7 +58,7 @@ impl Rules {
     pub const COLLATION: Rules = Rules(2);
     /// The offsets of named time zones.
     pub const TIME_ZONES: Rules = Rules(4);
-    /// What `normalize` leaves as it is, and where `initcap` finds words in a collation of ICU.
+    /// The results that differ between versions of PostgreSQL, such as those of `normalize`, `unaccent` and the stemmers.
     pub const FORMS: Rules = Rules(8);
     /// Every rule.
     pub const ALL: Rules = Rules(15);

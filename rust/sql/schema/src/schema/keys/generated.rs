@@ -85,7 +85,7 @@ impl Ddl<'_> {
         let (value, slots) = bind_assigned(value, column)?;
         let is_storable = self.stored_expr(table.columns, &value, slots).is_some();
         let stored = self.stored_on(table, slots, |to| {
-            to.value_for(&value, column).filter(|_| is_storable)
+            to.stored_value(&value, column).filter(|_| is_storable)
         })?;
         Ok(Arc::new(Generation {
             expr: stored.encode(),

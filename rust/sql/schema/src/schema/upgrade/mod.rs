@@ -6,6 +6,7 @@
 mod definitions;
 mod domains;
 mod indexes;
+mod lexemes;
 mod mysql_rights;
 mod public_schemas;
 
@@ -37,6 +38,7 @@ const STEPS: &[Step] = &[
     indexes::pending,
     definitions::pending,
     domains::pending,
+    lexemes::pending,
     mysql_rights::pending,
     public_schemas::pending,
 ];
