@@ -101,6 +101,7 @@ pub use aurora_os::io::temp_file::{TempBlock, TempFile, TempFileError, TempLocat
 pub use aurora_os::util::clock::{utc, wall_us};
 pub use aurora_os::util::deadline::Deadline;
 pub use aurora_os::util::helpers::{HelperScope, with_helpers};
+pub use aurora_os::util::host::host_name;
 pub use aurora_os::util::text::plural;
 pub use aurora_os::util::wakeups::{time_to_next_poll, with_deadline, with_wakeups};
 pub use aurora_volume::meta::layout::NodePlacement;

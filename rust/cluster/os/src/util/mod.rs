@@ -6,6 +6,7 @@ pub mod cpu_load;
 pub mod cpu_yield;
 pub mod deadline;
 pub mod helpers;
+pub mod host;
 pub mod interrupt;
 pub mod pipeline;
 pub mod random;

@@ -4,16 +4,13 @@ use std::cell::RefCell;
 use std::fmt::Write;
 use std::sync::LazyLock;
 
-use aurora_runtime::{utc, wall_us};
+use aurora_runtime::{host_name, utc, wall_us};
 use serde::Serialize;
 
 /// Longer names are cut. A client chooses the name with which it fails to log in.
 const NAME_CHARS_MAX: usize = 256;
 
-pub(super) static HOST: LazyLock<String> = LazyLock::new(|| {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname");
-    name.unwrap_or_default().trim().to_owned()
-});
+pub(super) static HOST: LazyLock<String> = LazyLock::new(host_name);
 
 thread_local!(static ACTOR: RefCell<Option<Actor>> = const { RefCell::new(None) });
 

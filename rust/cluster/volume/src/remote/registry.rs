@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use aurora_net::{Claim, Etcd, NODES_KEY, WRITER_KEY, WriterEntry};
 use aurora_os::error::{Error, Result};
+use aurora_os::util::host::host_name;
 
 use crate::remote::Remote;
 
@@ -23,11 +24,6 @@ pub fn own_process() -> String {
 /// Whether a writer has the same host name as this process.
 pub fn is_on_this_host(writer: &WriterEntry) -> bool {
     writer.process.ends_with(&format!(" on {}", host_name()))
-}
-
-fn host_name() -> String {
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname");
-    host.unwrap_or_default().trim().to_owned()
 }
 
 /// Takes the writer's lease. If another instance holds it, fails unless `may_replace` returns true for that instance's

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use aurora_datum::Result;
-use aurora_runtime::wall_us;
+use aurora_runtime::{host_name, wall_us};
 use aurora_session::{Database, Host};
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::mysql::Collation;
@@ -25,10 +25,7 @@ const OF_BINARY_LOG: [&str; 6] = [
     "gtid_purged",
 ];
 
-static HOSTNAME: LazyLock<String> = LazyLock::new(|| {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname");
-    name.unwrap_or_default().trim().to_owned()
-});
+static HOSTNAME: LazyLock<String> = LazyLock::new(host_name);
 
 fn flag(is_on: bool) -> String {
     if is_on { "ON" } else { "OFF" }.to_owned()
