@@ -8,7 +8,7 @@ use std::time::Duration;
 use aurora_backup::BackupOptions;
 use aurora_control::TIER_MAX;
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
-pub use aurora_engine::member::MemberRole;
+pub use aurora_engine::member::{MemberRole, ProcessKind};
 use aurora_os::encryption::Encryption;
 use aurora_os::error::{Error, Result};
 use aurora_os::util::deadline::Deadline;
@@ -191,21 +191,6 @@ impl RemoteOptions {
             replaces: None,
         }
     }
-}
-
-/// How a process of a shared cluster runs. The kinds listed first make better owners, because all writes stop while the
-/// owner is suspended.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum ProcessKind {
-    /// An instance of `serve` that is meant to take writes.
-    Server,
-    /// A program without a terminal, such as a service.
-    #[default]
-    Background,
-    /// A program that Ctrl-Z can suspend.
-    Terminal,
-    /// A prompt, a notebook or a single command.
-    Interactive,
 }
 
 /// How a process takes part in a shared cluster.

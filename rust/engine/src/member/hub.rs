@@ -22,7 +22,7 @@ use crate::forwarding::sequencer::Guest;
 use crate::lock_wait::TxnId;
 use crate::locks::LockWaker;
 use crate::locks::forwarded::LockRequest;
-use crate::member::message::{Frame, Hello, MemberRole, ToMember, Welcome, frame_of};
+use crate::member::message::{Frame, Hello, MemberRole, Profile, ToMember, Welcome, frame_of};
 use crate::member::ports::{Counters, Outlet, OwnerProcess};
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -69,8 +69,8 @@ pub struct Newcomer<X> {
     pub member_id: u32,
     /// Its name.
     pub name: String,
-    /// Its role.
-    pub role: MemberRole,
+    /// Its role, and its place in an election.
+    pub profile: Profile,
     /// The owner's end of its link.
     pub outbox: Arc<dyn Outlet>,
     /// The driver's own state for it, to which its [`Peer`] dereferences.
@@ -89,6 +89,8 @@ pub struct Peer<X> {
     pub name: String,
     /// Its role.
     pub role: MemberRole,
+    /// Its place in an election.
+    pub profile: Profile,
     /// Its locks and read points.
     pub guest: Guest,
     /// The owner's end of its link.
@@ -279,7 +281,8 @@ impl<X> Hub<X> {
             guest: process.with_engine(|engine| engine.guest(new.member_id, &new.name)),
             member_id: new.member_id,
             name: new.name,
-            role: new.role,
+            role: new.profile.role,
+            profile: new.profile,
             outbox: new.outbox,
             running: Mutex::default(),
             has_link_ended: AtomicBool::new(false),

@@ -45,6 +45,53 @@ impl MemberRole {
     }
 }
 
+/// How a process of a shared cluster runs. The kinds listed first make better owners, because all writes stop while the
+/// owner is suspended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum ProcessKind {
+    /// An instance of `serve` that is meant to take writes.
+    Server,
+    /// A program without a terminal, such as a service.
+    #[default]
+    Background,
+    /// A program that Ctrl-Z can suspend.
+    Terminal,
+    /// A prompt, a notebook or a single command.
+    Interactive,
+}
+
+/// What a member says about itself when it joins.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Profile {
+    /// Its role.
+    pub role: MemberRole,
+    /// The promotion tier. Lower tiers are promoted first.
+    pub tier: u8,
+    /// How its process runs.
+    pub kind: ProcessKind,
+    /// A number that is equal in the forks of one program.
+    pub opener: Option<u64>,
+    /// Whether it was a member before this link, and so probably under the previous owner.
+    pub is_returning: bool,
+}
+
+impl Profile {
+    /// The sort key of the failover order.
+    pub fn precedence(&self) -> (bool, MemberRole, u8, ProcessKind) {
+        (self.is_interactive(), self.role, self.tier, self.kind)
+    }
+
+    /// Whether it stays the owner whoever joins. Names and tiers order a failover, but never start one.
+    pub fn keeps_ownership(&self) -> bool {
+        self.role != MemberRole::Worker && !self.is_interactive()
+    }
+
+    /// Whether its kind is [`ProcessKind::Interactive`].
+    pub fn is_interactive(&self) -> bool {
+        self.kind == ProcessKind::Interactive
+    }
+}
+
 /// A member's first message on a link.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Hello<D> {

@@ -12,6 +12,7 @@
 //! | `message` | the messages and their frames |
 //! | `ports` | what both sides need from their driver: a send queue, shared counters and an error type |
 //! | `hub` | the owner's list of members: admission, the feed, heartbeats and dismissal |
+//! | `election` | the ranks of the members, and when each tries to become the owner |
 //! | `serve` | the requests on one link: locks, commits and their outcomes |
 //! | `replies` | answers commits and syncs once they are durable |
 //! | `volume` | a member's mirror of the owner's LSNs |
@@ -22,6 +23,7 @@
 //!   up to it has every acknowledged commit [18].
 //! - A *sync* asks the owner for the feed up to now. Its *ticket* is its sequence number.
 
+mod election;
 mod hub;
 mod message;
 mod ports;
@@ -30,10 +32,11 @@ mod serve;
 mod state;
 mod volume;
 
+pub use election::{Candidacy, FirstCandidacy, rank_delay};
 pub use hub::{Hub, HubConfig, Limits, Newcomer, Peer};
 pub use message::{
-    Frame, Hello, MemberRole, RejoinState, SyncRequest, ToMember, ToOwner, Welcome, check_length,
-    decode, frame_of, malformed,
+    Frame, Hello, MemberRole, ProcessKind, Profile, RejoinState, SyncRequest, ToMember, ToOwner,
+    Welcome, check_length, decode, frame_of, malformed,
 };
 pub use ports::{Counters, LinkError, Outlet, OwnerProcess, sendable};
 pub use replies::{Batch, Replier, ReplyQueue};

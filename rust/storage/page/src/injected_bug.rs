@@ -134,6 +134,9 @@ pub enum Bug {
     AnsweredBeforeDurable,
     /// Engine: a member takes an LSN for durable although a recovery has discarded it.
     DiscardedLsnTrusted,
+    /// Engine: a member counts the head start of better members from the end of its link, while the old owner still
+    /// has the lock.
+    HeadStartSpentEarly,
     /// Engine: when a large transaction has spilled its changes to disk as sorted runs, merging them takes the oldest
     /// change of a key instead of the newest.
     OlderRunWins,
@@ -344,7 +347,7 @@ pub enum Bug {
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Bug; 134] = [
+    pub const ALL: [Bug; 135] = [
         Bug::ReadOnlyAboveVdl,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -380,6 +383,7 @@ impl Bug {
         Bug::ReadPointsNotAwaited,
         Bug::AnsweredBeforeDurable,
         Bug::DiscardedLsnTrusted,
+        Bug::HeadStartSpentEarly,
         Bug::OlderRunWins,
         Bug::ReplacedPageStaysCached,
         Bug::ReplicaKeepsReplacedPage,

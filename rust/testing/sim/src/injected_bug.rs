@@ -67,6 +67,7 @@ pub fn scenario_for(bug: Bug) -> Option<Scenario> {
         | Bug::AcknowledgedBeforePublished
         | Bug::ReadPointsNotAwaited
         | Bug::AnsweredBeforeDurable
+        | Bug::HeadStartSpentEarly
         | Bug::DiscardedLsnTrusted => Some(Scenario::Shared),
         Bug::OlderRunWins
         | Bug::ReplacedPageStaysCached

@@ -42,6 +42,7 @@ const EXPECTED: &[Expected] = &[
     (Bug::ReadPointsNotAwaited, Shared, "[19]"),
     (Bug::AnsweredBeforeDurable, Shared, "shared: [10]"),
     (Bug::DiscardedLsnTrusted, Shared, "shared: [15]"),
+    (Bug::HeadStartSpentEarly, Shared, "election:"),
     (Bug::ShortestWalWins, ZoneWals, "[12]"),
     (Bug::ManifestCopyUnchecked, LostManifest, "[10]"),
     (Bug::AuthorNotNamed, Pages, "[4]"),

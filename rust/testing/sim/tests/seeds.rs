@@ -366,6 +366,8 @@ fn processes_share_a_cluster_while_its_owner_changes() {
         20,
         &[
             Occurrence::LocksHandedOver,
+            Occurrence::SuccessorElected,
+            Occurrence::LaterRankElected,
             Occurrence::LeaseExpired,
             Occurrence::CommitInDoubtFound,
             Occurrence::CommitInDoubtNotFound,

@@ -10,7 +10,7 @@
 //! Every handle is a [`member::Member`], even in the process that holds the directory lock, which additionally runs an
 //! [`owner::Owner`]. That member works on the sequencer itself. Handles stay valid when the owner changes.
 //!
-//! [`aurora_engine::member`] has the protocol of a link. This module gives it sockets, threads and clocks.
+//! [`aurora_engine::member`] has the protocol of a link, and the election. This module gives it sockets, threads and clocks.
 //!
 //! In a distributed cluster the owner is the holder of the writer's lease, and each connection is a tunnel over TLS.
 //!
@@ -19,7 +19,7 @@
 //! | `socket` | the Unix socket, frames, and queues that never block a sender |
 //! | `presence` | the owner's counters (feed position, member ids), which local members read from shared memory |
 //! | `settings` | cluster-wide options, which a member must not contradict and the next owner inherits |
-//! | `ranking` | the failover order, and when an owner gives way to a better one |
+//! | `ranking` | when an owner gives way to a better one |
 //! | `message` | what the processes tell each other beyond the protocol, and their calls |
 //! | `owner` | runs the links of members, serves their calls, and hands over |
 //! | `member` | follows the owner, forwards commits, and takes over |

@@ -1,12 +1,11 @@
-//! Ranks the members of a shared cluster, and decides when a running owner hands over without being asked. The caller
-//! passes in all times.
+//! Decides when a running owner hands over without being asked. The caller passes in all times.
 //!
 //! Ownership cannot circulate among the same processes. Each move goes to a better [`ProcessKind`], except that an idle
 //! owner gives way to an equal that writes. That one then keeps it against every equal that was there.
 
 use std::time::Duration;
 
-use aurora_volume::options::{MemberRole, ProcessKind};
+use aurora_engine::member::{MemberRole, ProcessKind, Profile};
 use serde::{Deserialize, Serialize};
 
 /// How long a process must be attached before it takes over from an interactive one. Most scripts have ended by then.
@@ -36,35 +35,6 @@ impl Cause {
             Cause::Steadier => Some("which a user may suspend"),
             Cause::Writes => Some("which was not writing"),
         }
-    }
-}
-
-/// What a member says about itself when it joins.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Profile {
-    pub role: MemberRole,
-    /// The promotion tier. Lower tiers are promoted first.
-    pub tier: u8,
-    pub kind: ProcessKind,
-    /// See [`crate::SharedOptions::opener`].
-    pub opener: Option<u64>,
-    /// Whether it was a member before this link, and so probably under the previous owner.
-    pub is_returning: bool,
-}
-
-impl Profile {
-    /// The sort key of the failover order.
-    pub fn precedence(&self) -> (bool, MemberRole, u8, ProcessKind) {
-        (self.is_interactive(), self.role, self.tier, self.kind)
-    }
-
-    /// Whether it stays the owner whoever joins. Names and tiers order a failover, but never start one.
-    pub fn keeps_ownership(&self) -> bool {
-        self.role != MemberRole::Worker && !self.is_interactive()
-    }
-
-    fn is_interactive(&self) -> bool {
-        self.kind == ProcessKind::Interactive
     }
 }
 

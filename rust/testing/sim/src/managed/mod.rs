@@ -9,7 +9,7 @@
 //! | `promotions` | `Detector` and `choose`: a replica replaces an unresponsive engine | itself |
 //! | `disks` | `PendingCalls` and `Downtimes`: detection of hung disks and long absences | `check_moves` |
 //! | `nodes`, `writer::rebalance` | `Rebalancer`, while an operator adds and drains nodes | `check_moves`, `check_zones` |
-//! | `repairs` | `Budget`: the rate at which copies get pages | `check_repairs` |
+//! | `repairs` | `RefillLimit`: the rate at which copies get pages | `check_repairs` |
 //! | `writer::rebuilds` | `Replacer`: a lost node is rebuilt in place | `check_rebuilds` |
 //! | `tails` | faults that leave records only on log-only copies | `check_discarded` |
 //! | `growth` | `growth_trigger_page`: preallocation of the next segment | itself |
@@ -136,6 +136,10 @@ pub enum Occurrence {
     FailoverInRepairInGrowth,
     /// Shared mode: a process kept its locks while the cluster's owner changed.
     LocksHandedOver,
+    /// Shared mode: the successor that an owner had named took over.
+    SuccessorElected,
+    /// Shared mode: a member took over after it had waited in vain for better ones.
+    LaterRankElected,
     /// Shared mode: the owner dropped an unresponsive process.
     LeaseExpired,
     /// Shared mode: a commit that was in doubt after a lost connection had taken effect.

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use aurora_engine::member::{
-    Connection, FollowedVolume, Hello, MemberProcess, MemberRole, MemberState, Outlet, RejoinState,
-    SyncWait, ToMember, ToOwner, Uplink, Welcome,
+    Applied, Connection, FollowedVolume, Hello, MemberProcess, MemberRole, MemberState, Outlet,
+    Profile, RejoinState, SyncWait, ToMember, ToOwner, Uplink, Welcome,
 };
 use aurora_engine::{
     Attempt, Commit, CommitChannel, CommitReply, CommitRequest, Engine, EngineError, LockWait,
@@ -19,6 +19,7 @@ use aurora_page::{Lsn, PageId};
 
 use crate::database::session::Task;
 use crate::managed::Occurrence;
+use crate::shared::election::{Ranking, Voter};
 use crate::shared::link::{Error, Socket};
 use crate::shared::{Cluster, client};
 
@@ -26,11 +27,10 @@ const CLIENTS: usize = 2;
 const LOCK_TIMEOUT_US: u64 = 40_000;
 
 pub(super) struct Process {
-    session: u64,
-    role: MemberRole,
+    pub voter: Voter,
     socket: Option<Arc<Socket>>,
     /// What the process has told the owner whose welcome it awaits.
-    hello: Option<Hello<MemberRole>>,
+    hello: Option<Hello<Profile>>,
     /// `None` until an owner has first admitted this process.
     member: Option<Rc<Member>>,
     clients: Vec<Task>,
@@ -41,8 +41,7 @@ impl Process {
     pub fn new(cluster: &Cluster, role: MemberRole) -> Process {
         cluster.sessions.set(cluster.sessions.get() + 1);
         Process {
-            session: cluster.sessions.get(),
-            role,
+            voter: Voter::new(cluster, cluster.sessions.get(), role),
             socket: None,
             hello: None,
             member: None,
@@ -55,20 +54,26 @@ impl Process {
         self.clients.is_empty()
     }
 
+    /// Whether a new process sees it as a member that can take over.
+    pub fn is_registered(&self) -> bool {
+        self.member.is_some() && self.voter.can_own()
+    }
+
     pub fn break_link(&self, cluster: &Cluster) {
-        cluster.note(format_args!("the link of m{} breaks", self.session));
+        cluster.note(format_args!("the link of m{} breaks", self.voter.session));
         self.socket.iter().for_each(|socket| socket.cut(cluster));
     }
 
     pub fn pause(&mut self, cluster: &Cluster, us: u64) {
-        cluster.note(format_args!("m{} stops for {us} us", self.session));
+        cluster.note(format_args!("m{} stops for {us} us", self.voter.session));
+        self.voter.look_away();
         self.paused_until_us = cluster.now_us.get() + us;
     }
 
     /// Fails the member's pending waits as if the owner had hung. The replies still arrive later.
     pub fn fail_waits(&self, cluster: &Cluster) {
         let Some(member) = &self.member else { return };
-        cluster.note(format_args!("m{} cancels its waits", self.session));
+        cluster.note(format_args!("m{} cancels its waits", self.voter.session));
         let (owner, fault) = ("the owner".into(), "is silent".into());
         let error = EngineError::OwnerUnavailable { owner, fault };
         member.engine.fail_lock_waits(&error);
@@ -77,13 +82,18 @@ impl Process {
 
     /// Kills the process and starts a new one.
     pub fn restart(&mut self, cluster: &Cluster) {
-        cluster.note(format_args!("m{} is killed", self.session));
+        cluster.note(format_args!("m{} is killed", self.voter.session));
         self.break_link(cluster);
-        *self = Process::new(cluster, self.role);
+        *self = Process::new(cluster, self.voter.profile.role);
     }
 
-    pub fn step(&mut self, cluster: &Rc<Cluster>) -> Result<(), String> {
+    /// Returns whether the process takes the directory lock.
+    pub fn step(&mut self, cluster: &Rc<Cluster>, has_members: bool) -> Result<bool, String> {
+        let mut wins = false;
         if cluster.now_us.get() >= self.paused_until_us {
+            if self.socket.is_none() && cluster.owner.borrow().is_none() {
+                wins = self.voter.wins(cluster, has_members);
+            }
             (self.follow(cluster)).map_err(|error| format!("a member cannot follow: {error}"))?;
             let mut context = Context::from_waker(Waker::noop());
             (self.clients).retain_mut(|client| client.as_mut().poll(&mut context).is_pending());
@@ -92,7 +102,7 @@ impl Process {
             }
         }
         self.socket.iter().for_each(|it| it.transmit(cluster));
-        Ok(())
+        Ok(wins)
     }
 
     fn follow(&mut self, cluster: &Rc<Cluster>) -> Result<(), EngineError> {
@@ -104,17 +114,21 @@ impl Process {
             && let Some(Ok(welcome)) = socket.next::<Result<Welcome<()>, Error>>(cluster)
         {
             if self.member.is_none() {
-                let member = Rc::new(Member::new(cluster, (self.session, self.role), &welcome)?);
+                let identity = (self.voter.session, self.voter.profile.role);
+                let member = Rc::new(Member::new(cluster, identity, &welcome)?);
                 let client = || Box::pin(client::run(member.clone())) as Task;
                 self.clients = std::iter::repeat_with(client).take(CLIENTS).collect();
                 self.member = Some(member);
             }
+            self.voter.on_joined();
             let told = self.hello.take().and_then(|hello| hello.returning);
             (self.member.iter()).for_each(|it| it.link_up(&welcome, told.as_ref(), &socket));
         }
         if let Some(member) = self.member.as_ref().filter(|_| self.hello.is_none()) {
             while let Some(message) = socket.next(cluster) {
-                member.apply(message)?;
+                if let Applied::Notice(ranking) = member.apply(message)? {
+                    self.voter.ranking = ranking;
+                }
             }
         }
         if socket.has_ended() {
@@ -127,10 +141,11 @@ impl Process {
     fn connect(&mut self, cluster: &Cluster) {
         let mut owner = cluster.owner.borrow_mut();
         let Some(owner) = owner.as_mut() else { return };
-        let [socket, theirs] = Socket::pair(self.session as u32);
+        self.voter.look_away();
+        let [socket, theirs] = Socket::pair(self.voter.session as u32);
         let hello = Hello {
-            session: self.session,
-            details: self.role,
+            session: self.voter.session,
+            details: self.voter.profile,
             returning: (self.member.as_ref()).map(|it| it.state.rejoin_state(it, true)),
         };
         <dyn Outlet>::send(&*socket, &hello);
@@ -233,7 +248,10 @@ impl Member {
         cluster.lapsed.borrow_mut().remove(&self.session);
     }
 
-    fn apply(&self, message: ToMember<Error>) -> Result<(), EngineError> {
+    fn apply(
+        &self,
+        message: ToMember<Error, Ranking>,
+    ) -> Result<Applied<Error, Ranking>, EngineError> {
         if let ToMember::Committed(slot, reply) = &message {
             let occurrence = match (self.asked.borrow_mut().remove(slot), reply) {
                 (true, CommitReply::Committed(_)) => Some(Occurrence::CommitInDoubtFound),
@@ -246,7 +264,7 @@ impl Member {
             };
             occurrence.inspect(|it| self.cluster.count(*it));
         }
-        self.state.apply(self, message).map(drop)
+        self.state.apply(self, message)
     }
 }
 

@@ -7,11 +7,13 @@
 //! |---|---|
 //! | `volume` | the log, of which a recovery keeps at least the durable part |
 //! | `link` | ordered streams over the simulated network |
+//! | `election` | the directory lock, and who takes it |
 //! | `owner` | the sequencer's process |
 //! | `member` | a follower's process |
 //! | `client` | transactions that append to lists |
 
 mod client;
+mod election;
 mod link;
 mod member;
 mod owner;
@@ -33,6 +35,7 @@ use crate::env::rng::Rng;
 use crate::managed::Occurrence;
 use crate::report::Report;
 use crate::shared::client::Lists;
+use crate::shared::election::Lock;
 use crate::shared::member::Process;
 use crate::shared::owner::Owner;
 use crate::shared::volume::ModelVolume;
@@ -85,6 +88,11 @@ struct Cluster {
     /// The temporary files of all processes.
     spill_store: Arc<MemorySpillStore>,
     owner: RefCell<Option<Owner>>,
+    lock: Cell<Lock>,
+    /// When a process last took the lock.
+    elected_us: Cell<u64>,
+    /// How often owners have ranked their members.
+    rankings: Cell<u64>,
     /// The session of the newest process.
     sessions: Cell<u64>,
     counters: Arc<SharedMemory>,
@@ -109,6 +117,9 @@ pub(crate) fn run(config: Config, trace: Trace) -> Report {
         volume: Arc::new(ModelVolume::new(geometry)),
         spill_store: Arc::default(),
         owner: RefCell::default(),
+        lock: Cell::new(Lock::Owned),
+        elected_us: Cell::new(0),
+        rankings: Cell::new(0),
         sessions: Cell::new(0),
         counters: Arc::default(),
         holders: RefCell::default(),
@@ -137,7 +148,7 @@ fn play(cluster: &Rc<Cluster>, mut fault_rng: Rng) -> Result<(), String> {
     let mut roles = vec![MemberRole::Worker; WORKERS];
     roles.push(*fault_rng.pick(&[MemberRole::Replica, MemberRole::Reader]));
     let mut processes = Vec::from_iter(roles.iter().map(|role| Process::new(cluster, *role)));
-    let (mut fault_us, mut takeover_us) = (config.fault_interval_us, 0);
+    let mut fault_us = config.fault_interval_us;
     while cluster.report.borrow().failure.is_none() {
         let now_us = cluster.now_us.get() + STEP_US;
         cluster.now_us.set(now_us);
@@ -147,28 +158,31 @@ fn play(cluster: &Rc<Cluster>, mut fault_rng: Rng) -> Result<(), String> {
         {
             cluster.report.borrow_mut().faults += 1;
             fault_us = now_us + fault_rng.between(1, 2 * config.fault_interval_us);
-            takeover_us = now_us + fault_rng.between(1_000, 20_000);
             let victim = &mut processes[fault_rng.index(roles.len())];
             match fault_rng.below(10) {
-                0..=2 => cluster.owner.take().map_or((), |owner| owner.kill(cluster)),
-                3 | 4 => cluster
-                    .owner
-                    .take()
-                    .map_or((), |owner| owner.hand_over(cluster)),
+                0..=2 => cluster.end_owner(Owner::kill),
+                3 | 4 => cluster.end_owner(Owner::hand_over),
                 5 => victim.break_link(cluster),
                 6 => victim.pause(cluster, fault_rng.between(1, 2 * LEASE_US)),
                 7 | 8 => victim.fail_waits(cluster),
                 _ => victim.restart(cluster),
             }
         }
-        if cluster.owner.borrow().is_none() && now_us >= takeover_us {
+        if matches!(cluster.lock.get(), Lock::OpensAt(us) if us <= now_us) {
+            cluster.lock.set(Lock::Owned);
             *cluster.owner.borrow_mut() = Some(Owner::take_over(cluster)?);
         }
         if let Some(owner) = cluster.owner.borrow_mut().as_mut() {
             owner.step(cluster);
         }
-        for process in &mut processes {
-            process.step(cluster)?;
+        for index in 0..processes.len() {
+            let has_members = processes.iter().any(Process::is_registered);
+            if processes[index].step(cluster, has_members)? {
+                cluster.elect(
+                    &processes[index].voter,
+                    processes.iter().map(|it| &it.voter),
+                );
+            }
         }
         if cluster.is_ending()
             && processes.iter().all(Process::is_done)
@@ -191,6 +205,15 @@ fn play(cluster: &Rc<Cluster>, mut fault_rng: Rng) -> Result<(), String> {
 }
 
 impl Cluster {
+    /// Ends the owner, if there is one. Its process takes a while to exit.
+    fn end_owner(&self, end: fn(Owner, &Cluster)) {
+        if let Some(owner) = self.owner.take() {
+            end(owner, self);
+            let exited_us = self.now_us.get() + self.between(0, 8_000);
+            self.lock.set(Lock::FreeFrom(exited_us));
+        }
+    }
+
     fn is_ending(&self) -> bool {
         self.now_us.get() >= self.config.end_us
     }

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aurora_engine::member::{
-    self, Hello, Hub, HubConfig, Lane, Lease, Limits, MemberRole, Newcomer, Outlet, OwnerProcess,
-    Peer, PeerCommit, Progress, Replier, ReplyQueue, Served, ToOwner,
+    self, Hello, Hub, HubConfig, Lane, Lease, Limits, Newcomer, Outlet, OwnerProcess, Peer,
+    PeerCommit, Profile, Progress, Replier, ReplyQueue, Served, ToOwner,
 };
 use aurora_engine::{Attempt, Commit, Engine, EngineError, LockClaims, Stop, Violation};
 use aurora_page::{Lsn, Page, PageId};
@@ -15,6 +15,7 @@ use aurora_proto::Volume;
 
 use crate::managed::Occurrence;
 use crate::shared::client::create_lists;
+use crate::shared::election::Ranking;
 use crate::shared::link::{Error, Socket};
 use crate::shared::volume::ModelVolume;
 use crate::shared::{Cluster, LEASE_US, STEP_US};
@@ -107,7 +108,8 @@ impl Owner {
         served.chain(&self.accepted).for_each(|it| it.cut(cluster));
     }
 
-    /// Exits cleanly: finishes the pending commits, and records for the next owner which members hold locks.
+    /// Exits cleanly: finishes the pending commits, and records for the next owner which members hold locks. It may
+    /// name a successor.
     pub fn hand_over(mut self, cluster: &Cluster) {
         cluster.note(format_args!("the owner hands over"));
         let mut links = std::mem::take(&mut self.links);
@@ -115,6 +117,9 @@ impl Owner {
         links.iter_mut().for_each(|link| process.finish(link));
         *cluster.holders.borrow_mut() = self.hub.holders();
         cluster.volume.sync(usize::MAX);
+        let candidates = self.hub.candidates();
+        let successor = candidates.get(cluster.between(0, 2 * candidates.len() as u64) as usize);
+        process.send_ranks(successor.map(|it| it.session));
         self.hub.tick(&process, true);
         self.hub.end_term();
         self.accepted.iter().for_each(|socket| socket.close());
@@ -154,7 +159,7 @@ impl Owner {
         );
         let process = self.process(cluster);
         accepted.retain(|socket| {
-            let Some(hello) = socket.next::<Hello<MemberRole>>(cluster) else {
+            let Some(hello) = socket.next::<Hello<Profile>>(cluster) else {
                 return !socket.has_ended();
             };
             // A member that has closed this link may have a newer one.
@@ -202,18 +207,18 @@ struct Process<'a> {
 }
 
 impl Process<'_> {
-    fn admit(&self, hello: &Hello<MemberRole>, socket: &Arc<Socket>) -> Link {
-        let role = hello.details;
-        let member_id = self.hub.member_id_for(hello, role);
+    fn admit(&self, hello: &Hello<Profile>, socket: &Arc<Socket>) -> Link {
+        let member_id = self.hub.member_id_for(hello, hello.details.role);
         let new = Newcomer {
             member_id: member_id.expect("no two members have one id"),
             name: format!("m{}", hello.session),
-            role,
+            profile: hello.details,
             outbox: socket.clone(),
             local: (),
         };
         let peer = self.hub.admit(self, (hello, new), ("the owner", ()));
         socket.flush();
+        self.send_ranks(None);
         if peer.guest.has_locks() {
             self.cluster.count(Occurrence::LocksHandedOver);
         }
@@ -228,6 +233,16 @@ impl Process<'_> {
         }
     }
 
+    fn send_ranks(&self, successor: Option<u64>) {
+        let number = self.cluster.rankings.get() + 1;
+        self.cluster.rankings.set(number);
+        self.hub.send_ranks(successor, |rank| Ranking {
+            rank,
+            number,
+            successor,
+        });
+    }
+
     fn dismiss(&self, mut link: Link) {
         if link.socket.peak_bytes.load(Ordering::Relaxed) > self.limits.queue_bytes {
             self.cluster.count(Occurrence::QueueOverflowed);
@@ -235,6 +250,7 @@ impl Process<'_> {
         link.socket.cut(self.cluster);
         self.finish(&mut link);
         self.hub.dismiss(&link.peer);
+        self.send_ranks(None);
         self.cluster.lapsed.borrow_mut().insert(link.peer.session);
     }
 

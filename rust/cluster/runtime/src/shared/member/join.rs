@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_backup::BackupAccess;
-use aurora_engine::member::RejoinState;
+use aurora_engine::member::{FirstCandidacy, RejoinState};
 use aurora_engine::{Engine, EngineError};
 use aurora_os::error::{AtPath, Error, Result};
 use aurora_os::io::dir_lock::{already_open, is_free, kill_owner};
@@ -28,9 +28,6 @@ use crate::shared::socket::{Inbox, POLL, Socket, frame_of};
 pub(super) const RETRY: Duration = Duration::from_millis(2);
 /// The retry pause in a distributed cluster, where an attempt may cost a TLS handshake or a request to etcd.
 const RETRY_REMOTE: Duration = Duration::from_millis(20);
-/// How long a new process waits for an existing member to take over. Existing members know the cluster's options, and
-/// their caches are warm.
-const MEMBER_TAKEOVER_WAIT: Duration = Duration::from_secs(3);
 
 /// The configuration with which a member finds an owner or becomes one.
 pub(super) struct OwnerFinder {
@@ -167,7 +164,7 @@ impl OwnerFinder {
     ) -> Result<(Joined, Option<Owner>)> {
         let (begun, mut owner) = (Instant::now(), None);
         let own_lease = Settings::of(&self.options).lease();
-        let (mut free_since, mut has_tried) = (None, false);
+        let mut candidacy = FirstCandidacy::default();
         loop {
             let lease = lease_of_members(&self.dir).unwrap_or(own_lease);
             let settings = settings.clone().filter(|_| owner.is_none());
@@ -189,14 +186,7 @@ impl OwnerFinder {
                         None => has_members(&self.dir),
                     };
                     let is_free = self.can_own() && self.is_free();
-                    free_since = is_free.then(|| free_since.unwrap_or_else(Instant::now));
-                    let is_due = match is_electing {
-                        true => {
-                            free_since.is_some_and(|since| since.elapsed() >= MEMBER_TAKEOVER_WAIT)
-                        }
-                        // Try once even if the cluster seems to be owned, so that an unusable directory is reported.
-                        false => is_free || !std::mem::replace(&mut has_tried, true),
-                    };
+                    let is_due = candidacy.is_turn(begun.elapsed(), is_free, is_electing);
                     if self.can_own() && owner.is_none() && is_due {
                         let create = &mut |new: NewSequencer<'_>| {
                             Ok(Engine::sequencer(new.volume, new.config, branch)?)

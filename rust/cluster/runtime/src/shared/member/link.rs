@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use aurora_backup::BackupAccess;
 use aurora_engine::Update;
-use aurora_engine::member::{Applied, Connection, RejoinState};
+use aurora_engine::member::{Applied, Candidacy, Connection, RejoinState, rank_delay};
 use aurora_instance::instance::promotions;
 use aurora_net::Backoff;
 use aurora_os::error::{AtPath, Error, Result};
@@ -31,11 +31,6 @@ use crate::shared::ranking::Cause;
 use crate::shared::socket::{Outbox, POLL, malformed};
 
 const REPORT_EVERY: Duration = Duration::from_millis(100);
-/// Before it takes over, a member waits for `rank * delay`, where `rank` is its place in the failover order. The delay
-/// is `lease / RANK_DELAY_LEASE_PART`, clamped to `RANK_DELAY`. With a 10 s lease, rank 0 tries at once, rank 1 after
-/// 200 ms and rank 2 after 400 ms.
-const RANK_DELAY_LEASE_PART: u32 = 50;
-const RANK_DELAY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
 /// How long requests wait for a new owner before they fail.
 const OWNER_WAIT: Duration = Duration::from_secs(60);
 /// The pause after a failed attempt to open the cluster or to join its owner.
@@ -264,17 +259,9 @@ impl Core {
         let (begun, owner_finder) = (Instant::now(), &self.owner_finder);
         let settings = self.settings.lock().clone();
         let is_closed = || self.check_open().is_err();
-        let rank_delay = settings.lease() / RANK_DELAY_LEASE_PART;
-        let head_start =
-            Deadline::HeadStart.or(rank_delay.clamp(RANK_DELAY.0, RANK_DELAY.1)) * rank;
-        // The rank delay starts when the directory lock is released, because a large process takes long to exit.
-        let mut free_since = None;
-        let mut is_turn = || {
-            let is_free =
-                free_since.is_some() && owner_finder.locator.is_none() || owner_finder.is_free();
-            free_since = is_free.then(|| free_since.unwrap_or_else(Instant::now));
-            free_since.is_some_and(|since| since.elapsed() >= head_start)
-        };
+        let delay = Deadline::HeadStart.or(rank_delay(settings.lease()));
+        let mut candidacy = Candidacy::new(rank, delay, owner_finder.locator.is_some());
+        let mut is_turn = || candidacy.is_turn(begun.elapsed(), || owner_finder.is_free());
         while !is_closed() {
             self.note_activity();
             can_resume = self.leave_sequencer().unwrap_or(can_resume);

@@ -109,7 +109,7 @@ impl ServedCall<'_> {
     /// [`Error::UnknownInstance`]; [`Error::Unavailable`] if no other process can take over.
     pub fn hand_over(&self, to: Option<&str>) -> Result<()> {
         self.wait_for_return(to);
-        let (candidates, peers) = (self.server.candidates(), self.server.hub.peers());
+        let (candidates, peers) = (self.server.hub.candidates(), self.server.hub.peers());
         let own = peers
             .iter()
             .find(|peer| peer.session == self.server.own_session);
@@ -149,7 +149,7 @@ impl ServedCall<'_> {
         let server = self.server;
         let has_returned = || match name {
             Some(name) => server.hub.peers().iter().any(|peer| peer.name == name),
-            None => !server.candidates().is_empty(),
+            None => !server.hub.candidates().is_empty(),
         };
         while server.took_over.is_some()
             && server.expects_returns()

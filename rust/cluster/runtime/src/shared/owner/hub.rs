@@ -14,7 +14,6 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use crate::faults::MemberReplicas;
 use crate::shared::message::Report;
 use crate::shared::owner::Server;
-use crate::shared::ranking::Profile;
 use crate::shared::socket::Socket;
 
 pub(super) type Hub = member::Hub<Attached>;
@@ -22,7 +21,6 @@ pub(super) type Peer = member::Peer<Attached>;
 
 /// What this process keeps for a member, besides the protocol's state.
 pub(super) struct Attached {
-    pub profile: Profile,
     pub joined: Instant,
     pub socket: Arc<Socket>,
     pub report: Mutex<Option<Report>>,
@@ -39,9 +37,8 @@ pub(super) struct Attached {
 }
 
 impl Attached {
-    pub fn new(profile: Profile, socket: Arc<Socket>, unapplied: Option<MemoryLink>) -> Attached {
+    pub fn new(socket: Arc<Socket>, unapplied: Option<MemoryLink>) -> Attached {
         Attached {
-            profile,
             joined: Instant::now(),
             socket,
             report: Mutex::default(),
@@ -110,7 +107,7 @@ impl OwnerProcess for Server {
 
 impl MemberReplicas for Server {
     fn names(&self) -> Vec<String> {
-        let peers = self.candidates().into_iter();
+        let peers = self.hub.candidates().into_iter();
         let replicas = peers.filter(|peer| peer.role == MemberRole::Replica);
         replicas.map(|peer| peer.name.clone()).collect()
     }

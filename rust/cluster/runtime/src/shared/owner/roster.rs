@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_backup::redact;
-use aurora_engine::member::{Newcomer, Outlet};
+use aurora_engine::member::{Newcomer, Outlet, Profile};
 use aurora_instance::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use aurora_os::encryption::wrapped_key;
 use aurora_os::error::{Error, Result};
@@ -18,11 +18,8 @@ use crate::cluster::status::{CacheStatus, InstanceStatus};
 use crate::shared::message::{ClusterDetails, Hello, Notice};
 use crate::shared::owner::hub::{Attached, Peer};
 use crate::shared::owner::{Server, Stage, wait_until};
-use crate::shared::ranking::Profile;
 use crate::shared::socket::Socket;
 
-/// When a hand-over names a successor, this is added to every other member's failover rank, to delay their takeover.
-const RANK_AFTER_SUCCESSOR: u32 = 20;
 /// After a takeover, a new writer or replica waits this long, so that returning members first get back their names and
 /// their places within the limits on writers and replicas.
 const RETURN_WAIT: Duration = Duration::from_millis(500);
@@ -145,9 +142,9 @@ impl Server {
         Ok(Newcomer {
             member_id,
             name: self.name_for(hello, &self.hub.peers(), pid)?,
-            role: member.role,
+            profile,
             outbox: outbox.clone(),
-            local: Attached::new(profile, socket.clone(), unapplied),
+            local: Attached::new(socket.clone(), unapplied),
         })
     }
 
@@ -200,33 +197,9 @@ impl Server {
         self.send_ranks(None);
     }
 
-    /// Returns the members that can take over, in the order of promotion.
-    pub(super) fn candidates(&self) -> Vec<Arc<Peer>> {
-        let mut peers = self.hub.peers();
-        peers.retain(|peer| !peer.is_own && peer.role != MemberRole::Reader);
-        peers.sort_by_key(|peer| peer.profile.precedence());
-        peers
-    }
-
     /// Sends each member its failover rank, which sets how long it waits before it tries to take over.
     pub(super) fn send_ranks(&self, successor: Option<u64>) {
-        let candidates = self.candidates();
-        let mut kinds: Vec<_> = candidates
-            .iter()
-            .map(|peer| peer.profile.precedence())
-            .collect();
-        kinds.dedup();
-        for peer in self.hub.peers() {
-            let rank = match peer.is_own {
-                true => kinds.len(),
-                false => kinds.partition_point(|kind| *kind < peer.profile.precedence()),
-            };
-            peer.notify(Notice::Rank(match successor {
-                Some(session) if session == peer.session => 0,
-                Some(_) => rank as u32 + RANK_AFTER_SUCCESSOR,
-                None => rank as u32,
-            }));
-        }
+        self.hub.send_ranks(successor, Notice::Rank);
     }
 
     /// Returns the status of each member, the owner's own first.

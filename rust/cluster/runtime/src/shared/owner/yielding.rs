@@ -43,7 +43,7 @@ impl Server {
             lease: self.settings.lease(),
             is_distributed: self.cluster.parts().storage.remote.is_some(),
         };
-        let (sessions, others): (Vec<_>, Vec<_>) = (self.candidates().iter())
+        let (sessions, others): (Vec<_>, Vec<_>) = (self.hub.candidates().iter())
             .filter(|peer| Some(peer.session) != passed_over && !self.would_stop_backup(own, peer))
             .filter_map(|peer| Some((peer.session, self.standing_of(peer)?)))
             .unzip();
