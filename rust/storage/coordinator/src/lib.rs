@@ -16,6 +16,7 @@
 //! | `dispatch` | which copy scans which pages, and which answers count |
 //! | `upload` | a blob on its way to a write quorum |
 //! | `questions` | whether the writer's epoch is the newest [18], and which commit belongs to a time or an LSN |
+//! | `catch_up` | which copies in the writer's process hear a summary, and from whom |
 //! | `membership` | a change of the nodes of groups: moves, and a zone that leaves or rejoins the quorum |
 //! | `rebalance` | which of those changes comes next |
 //! | `switch` | moving an open volume to a new timeline, as in a backtrack [3] |
@@ -25,6 +26,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod catch_up;
 pub mod clean_shutdown;
 mod dispatch;
 mod manifest_recovery;

@@ -26,6 +26,7 @@ use serde::{Deserialize, Serialize};
 use crate::host::{Host, HostConfig};
 use crate::message::HostError;
 use crate::node::Node;
+use crate::schedule::FlushLimits;
 use crate::space::DiskUsage;
 use crate::suspicion::{DISCARDED_PREFIX, DISCARDING, discarded_in};
 use crate::wire::Identity;
@@ -50,6 +51,8 @@ pub struct Sizes {
     pub wal: LogConfig,
     /// The size of one message from node to node. Reading it delays the sender's acknowledgements.
     pub part_bytes: u64,
+    /// When upkeep flushes.
+    pub flush: FlushLimits,
     /// A sync flushes once this much is unflushed. Upkeep flushes much earlier, unless it has fallen behind.
     pub flush_bytes: u64,
 }
@@ -59,6 +62,7 @@ impl Default for Sizes {
         Sizes {
             wal: LogConfig::default(),
             part_bytes: 4 << 20,
+            flush: FlushLimits::DEFAULT,
             flush_bytes: 128 << 20,
         }
     }

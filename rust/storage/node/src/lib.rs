@@ -19,7 +19,8 @@
 //! | Module | Role |
 //! |---|---|
 //! | `codec` | serde adapters for pages and shared values |
-//! | `policy` | when a node flushes, and how it spends its background I/O |
+//! | `policy` | how a node spends its background I/O |
+//! | `schedule` | when nodes flush, compact and scrub |
 //! | `comparison` | comparing received pages with those of a second peer |
 //! | `message` | what instances and nodes tell each other |
 //! | `asking` | how often a copy asks its peers for the same data |
@@ -51,6 +52,7 @@ mod node_server;
 pub mod policy;
 mod refill_limit;
 mod replay;
+pub mod schedule;
 mod space;
 mod states;
 mod storage_server;
@@ -74,7 +76,8 @@ pub use message::{
 };
 pub use node::Node;
 pub use node_server::NodeServer;
-pub use space::{DiskUsage, HistoryMeter, Idleness};
+pub use refill_limit::RefillLimit;
+pub use space::{DiskUsage, HistoryMeter};
 pub use states::{FrozenNode, States};
 pub use storage_server::{
     Environment, LocalNode, NodeView, PeerLink, Rounds, StorageServer, collected_bytes_per_s,

@@ -1,14 +1,10 @@
-//! When a node flushes, and how it spends its background I/O on refills, compaction, garbage collection and the scrub.
+//! How a node spends its background I/O on refills, compaction, garbage collection and the scrub.
 
 use std::time::Duration;
 
 use aurora_page::{Lsn, inject_bug};
-use aurora_store::{Load, NodeStore, Roots, Round, SharedWork, StoreError, WalSet};
+use aurora_store::{Load, NodeStore, Roots, Round, SharedWork, StoreError};
 
-/// A node flushes when its records take this much memory. A small record takes several times its size in the WAL.
-pub const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
-/// The nodes of a WAL flush when it has grown to this size, so that an open never reads more than 64 MiB of it.
-const FLUSH_AT_BYTES: u64 = 40 << 20;
 /// The scrub reads one byte for this many bytes of compaction's budget.
 pub(crate) const SCRUB_SHARE: u64 = 16;
 /// A scrub that is in no hurry reads everything once in this time.
@@ -25,29 +21,15 @@ const LOAD_PERIOD: Duration = Duration::from_millis(500);
 /// A high rate counts for this long afterwards, so that a short stall does not set off all the postponed work.
 const LOAD_HOLD: Duration = Duration::from_secs(2);
 
-/// Whether a WAL, or the memory of one of its nodes, is full enough for a flush.
-pub fn is_flush_due<'s>(wal: &WalSet, stores: impl IntoIterator<Item = &'s NodeStore>) -> bool {
-    let is_full = |store: &NodeStore| store.unflushed_bytes() >= FLUSH_AT_MEMORY_BYTES;
-    wal.used_bytes() >= FLUSH_AT_BYTES || stores.into_iter().any(is_full)
-}
-
-/// Whether a flush lets disk space come back. Drivers ask when commits pause, because no other flush will come.
-pub fn flush_frees_space<'s>(
-    wal: &WalSet,
-    stores: impl IntoIterator<Item = &'s NodeStore>,
-) -> bool {
-    wal.is_oversized() || stores.into_iter().any(NodeStore::has_unflushed_frees)
-}
-
 /// Divides a budget into slices of at most `slice` bytes. Urgent work, such as a flush, runs between two slices.
-pub fn slices(budget: u64, slice: u64) -> impl Iterator<Item = u64> {
+pub(crate) fn slices(budget: u64, slice: u64) -> impl Iterator<Item = u64> {
     (0..budget.div_ceil(slice)).map(move |index| (budget - index * slice).min(slice))
 }
 
 /// The scrub's budget for `period` while the CPU time is better saved, because a server is idle or commits need it.
 ///
 /// A small volume would otherwise be read again every few minutes. A large one keeps the `usual` budget.
-pub fn unhurried_scrub_budget(usual: u64, stored_bytes: u64, period: Duration) -> u64 {
+pub(crate) fn unhurried_scrub_budget(usual: u64, stored_bytes: u64, period: Duration) -> u64 {
     let part = period.div_duration_f64(UNHURRIED_SCRUB_PASS);
     let needed = (stored_bytes as f64 * part) as u64;
     (needed.saturating_mul(SCRUB_SHARE)).clamp(usual.div_ceil(SCRUB_SLOWDOWN_MAX), usual)
@@ -80,7 +62,7 @@ impl Budget {
 
 /// Derives the [`Load`] from the rates of records and of page reads.
 #[derive(Debug, Default)]
-pub struct LoadMeter {
+pub(crate) struct LoadMeter {
     /// The VDL and the count of reads when the current period began. LSNs are dense, so the VDL counts records.
     start: Option<(Lsn, u64)>,
     period: Duration,
@@ -107,11 +89,6 @@ impl LoadMeter {
             self.reads_hold = hold(self.reads_hold, is_read);
             self.start = Some((vdl, reads));
         }
-        self.load()
-    }
-
-    /// The result of the last measurement.
-    pub fn load(&self) -> Load {
         match (self.writes_hold.is_zero(), self.reads_hold.is_zero()) {
             (true, _) => Load::Light,
             (false, false) => Load::Mixed,
@@ -124,7 +101,7 @@ impl LoadMeter {
 pub struct Compaction<'a> {
     /// The page versions that must be kept.
     pub roots: &'a Roots,
-    /// The load on the volume, from a [`LoadMeter`].
+    /// The load on the volume.
     pub load: Load,
     /// Images and merges for the same roots, which the nodes of one process compute only once.
     pub shared: Option<&'a SharedWork>,

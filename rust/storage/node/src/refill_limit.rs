@@ -16,9 +16,9 @@ const ANSWER_BYTES: u64 = 4 << 20;
 /// How long a server waits to hear the limit. Refills must go on without a writer, because a recovery may need them.
 const LIMIT_WAIT: Duration = Duration::from_secs(2);
 
-/// The requests that wait for a server's [`Budget`].
+/// The requests that wait for a [`Budget`]. `To` says where one goes.
 #[derive(Debug, Default)]
-pub struct RefillLimit {
+pub struct RefillLimit<To> {
     /// The limit, once a writer has sent it.
     pub bytes_per_s: Option<u64>,
     age: Duration,
@@ -27,31 +27,33 @@ pub struct RefillLimit {
     unanswered: u64,
     /// The blobs that each group's newest part refers to.
     blobs: BTreeMap<PgId, BTreeSet<BlobId>>,
-    delayed: VecDeque<(PgId, NodeId, ToNode)>,
+    /// Each with the copy that asks.
+    delayed: VecDeque<((PgId, NodeId), To, ToNode)>,
 }
 
-impl RefillLimit {
-    /// Returns a message for a peer if it may go out now. Otherwise a later [`RefillLimit::tick`] returns it.
-    pub fn admit(&mut self, to: NodeId, message: ToNode) -> Option<ToNode> {
-        let pg = match &message {
-            ToNode::Ask { ask, resume, .. } if resume.is_some() => {
+impl<To> RefillLimit<To> {
+    /// Returns a message for a peer if it may go out now. Otherwise [`RefillLimit::next_due`] returns it.
+    pub fn admit(&mut self, to: To, message: ToNode) -> Option<ToNode> {
+        let copy = match &message {
+            ToNode::Ask { asker, ask, resume } if resume.is_some() => {
+                let copy = (ask.pg, *asker);
                 // Gossip takes a delayed request for a lost one, and starts over. Only the most advanced one is kept.
                 let is_behind =
                     |it: &ToNode| matches!(it, ToNode::Ask { resume: old, .. } if old < resume);
                 self.delayed
-                    .retain(|(pg, _, it)| *pg != ask.pg || !is_behind(it));
+                    .retain(|(of, _, it)| *of != copy || !is_behind(it));
                 self.delayed
                     .iter()
-                    .all(|(pg, ..)| *pg != ask.pg)
-                    .then_some(ask.pg)?
+                    .all(|(of, ..)| *of != copy)
+                    .then_some(copy)?
             }
-            ToNode::WantBlob { pg, blob, .. } if self.is_refilled(*pg, *blob) => *pg,
+            ToNode::WantBlob { asker, pg, blob } if self.is_refilled(*pg, *blob) => (*pg, *asker),
             _ => return Some(message),
         };
         if self.delayed.is_empty() && self.reserve() {
             return Some(message);
         }
-        self.delayed.push_back((pg, to, message));
+        self.delayed.push_back((copy, to, message));
         None
     }
 
@@ -69,19 +71,26 @@ impl RefillLimit {
         self.unanswered = self.unanswered.saturating_sub(1);
     }
 
-    /// Credits the time since the last tick, and returns the requests that may go out now. Unused credit expires.
-    pub fn tick(&mut self, elapsed: Duration) -> Vec<(NodeId, ToNode)> {
+    /// Credits the time since the last tick. Unused credit expires.
+    pub fn tick(&mut self, elapsed: Duration) {
         self.age += elapsed;
         if let Some(rate) = (self.bytes_per_s).or((self.age >= LIMIT_WAIT).then_some(u64::MAX)) {
             let earned = (rate as f64 * elapsed.as_secs_f64().min(1.0)).ceil();
             self.budget.grant(earned as u64);
             self.unanswered = 0;
         }
-        let due = (0..self.delayed.len())
-            .take_while(|_| self.reserve())
-            .count();
-        let due = self.delayed.drain(..due);
-        due.map(|(_, to, message)| (to, message)).collect()
+    }
+
+    /// Takes the oldest delayed request, if it may go out now.
+    pub fn next_due(&mut self) -> Option<(To, ToNode)> {
+        let is_due = self.is_delaying() && self.reserve();
+        let (_, to, message) = is_due.then(|| self.delayed.pop_front())??;
+        Some((to, message))
+    }
+
+    /// Whether any request waits.
+    pub fn is_delaying(&self) -> bool {
+        !self.delayed.is_empty()
     }
 
     fn reserve(&mut self) -> bool {
@@ -107,6 +116,11 @@ mod tests {
 
     const PEER: NodeId = NodeId(1);
     const SECOND: Duration = Duration::from_secs(1);
+
+    fn tick(limit: &mut RefillLimit<NodeId>, elapsed: Duration) -> Vec<(NodeId, ToNode)> {
+        limit.tick(elapsed);
+        std::iter::from_fn(|| limit.next_due()).collect()
+    }
 
     fn ask(pg: u32, resume: Option<u64>) -> ToNode {
         let (pg, after, upto) = (PgId(pg), Lsn::NONE, Lsn(9));
@@ -134,7 +148,7 @@ mod tests {
         }
         assert!(limit.admit(PEER, ask(0, None)).is_some(), "records");
         assert_eq!(
-            [SECOND; 6].map(|it| limit.tick(it).len()),
+            [SECOND; 6].map(|it| tick(&mut limit, it).len()),
             [0, 0, 0, 1, 1, 0]
         );
     }
@@ -145,8 +159,8 @@ mod tests {
         for page in [0, 5, 0, 5] {
             assert!(limit.admit(PEER, ask(0, Some(page))).is_none());
         }
-        assert!(limit.tick(SECOND).is_empty());
-        let sent = limit.tick(LIMIT_WAIT);
+        assert!(tick(&mut limit, SECOND).is_empty());
+        let sent = tick(&mut limit, LIMIT_WAIT);
         assert!(matches!(sent[..], [(_, ToNode::Ask { resume, .. })] if resume == Some(PageId(5))));
     }
 }

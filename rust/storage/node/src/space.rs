@@ -1,8 +1,7 @@
-//! Measures a node's disk space, and decides when an idle node should flush to free some.
+//! Measures a node's disk space.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::Duration;
 
 use aurora_page::Lsn;
 use aurora_redo::History;
@@ -11,8 +10,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::message::Blob;
 
-/// After so long without a commit the volume is idle.
-const IDLE: Duration = Duration::from_secs(2);
 /// Every report of a storage server has its usage, so that must stay small.
 const REPORTED_DELTAS_MAX: u64 = 32;
 /// A load must leave this much free for the WAL and for flushes. A server whose WAL cannot grow stops answering.
@@ -93,37 +90,9 @@ impl HistoryMeter {
     }
 }
 
-/// Notices when commits pause. Garbage collection sees only layers, and an idle node would never fill the memory that
-/// triggers a flush.
-#[derive(Debug, Default)]
-pub struct Idleness {
-    vdl: Lsn,
-    idle_for: Duration,
-}
-
-impl Idleness {
-    /// True once in each idle period. `elapsed` is the time since the last call.
-    pub fn begins(&mut self, vdl: Lsn, elapsed: Duration) -> bool {
-        let was_idle = self.idle_for >= IDLE;
-        self.idle_for = match std::mem::replace(&mut self.vdl, vdl) == vdl {
-            true => self.idle_for + elapsed,
-            false => Duration::ZERO,
-        };
-        self.idle_for >= IDLE && !was_idle
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn each_idle_period_begins_once() {
-        let mut idleness = Idleness::default();
-        let seen = [(5, 0), (5, 1), (6, 1), (6, 2), (6, 5), (7, 1), (7, 2)]
-            .map(|(vdl, seconds)| idleness.begins(Lsn(vdl), Duration::from_secs(seconds)));
-        assert_eq!(seen, [false, false, false, true, false, false, true]);
-    }
 
     #[test]
     fn a_report_of_many_layers_is_short_and_keeps_their_bytes() {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aurora_node::schedule::FlushLimits;
 use aurora_page::injected_bug::Bug;
 
 use crate::env::net::NetConfig;
@@ -214,7 +215,7 @@ pub struct Config {
     pub window: u64,
     /// The size of a WAL file in bytes.
     pub log_file_bytes: u64,
-    /// The number of unflushed bytes at which a machine flushes its nodes' records to layer files.
+    /// The unflushed bytes at which a storage server's sync flushes. Upkeep flushes at a quarter of that.
     pub flush_bytes: u64,
     /// The maximum bytes of records that a node sends to a peer in one reply.
     pub gossip_reply_bytes: u64,
@@ -518,9 +519,12 @@ impl Config {
         self.stages_commits() || Rng::new(self.seed ^ 0xc0b1).chance(333)
     }
 
-    /// Whether the nodes of a machine share their merges. In the other runs, compaction also frees unused groups.
-    pub(crate) fn shares_merges(&self) -> bool {
-        Rng::new(self.seed ^ 0x3e26).chance(500)
+    /// The sizes at which upkeep flushes.
+    pub(crate) fn flush_limits(&self) -> FlushLimits {
+        FlushLimits {
+            memory_bytes: self.flush_bytes / 4,
+            wal_bytes: 4 * self.log_file_bytes,
+        }
     }
 
     /// With every third seed, new pages replace those that have been idle for a millisecond.

@@ -1,42 +1,41 @@
 //! The steps of a round that an embedded cluster takes for its nodes. Storage servers take them themselves, by the same
-//! policies (`aurora_node::policy`).
+//! [`Schedule`].
 
+use std::convert::Infallible;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use aurora_node::policy::{FLUSH_AT_MEMORY_BYTES, LoadMeter, unhurried_scrub_budget};
-use aurora_node::{HistoryMeter, Idleness};
+use aurora_node::HistoryMeter;
+use aurora_node::policy::compact_together;
+use aurora_node::schedule::{Allowance, FlushLimits, Schedule, Tended};
 use aurora_os::io::throttle::{Inflow, Pace};
 use aurora_proto::Volume;
+use aurora_store::{Load, NodeStore};
 
 use crate::maintenance::{Maintenance, RoundState, UPKEEP_EVERY};
 use crate::repair::corruption::REPAIR_TIME_MAX;
 
-/// How often the nodes' bytes are counted for the scrub. That opens every blob.
-const COUNT_EVERY: Duration = Duration::from_secs(300);
+/// One second's budget is spent in this many slices, because nothing is flushed during a slice.
+const SLICES: u64 = 5;
+/// The most that a node compacts before the next one's turn.
+const TURN_BYTES_MAX: u64 = 4 << 20;
 
 /// What those steps keep between rounds.
 pub(super) struct LocalState {
-    idleness: Idleness,
+    schedule: Schedule,
     history: HistoryMeter,
     history_measured: Instant,
     inflow: Inflow,
-    pub(super) load: LoadMeter,
-    scrub_next: usize,
-    /// The size of all nodes, and when it was counted.
-    stored_bytes: Option<(u64, Instant)>,
 }
 
 impl LocalState {
     pub(super) fn new(now: Instant) -> LocalState {
         LocalState {
-            idleness: Idleness::default(),
+            schedule: Schedule::default(),
             history: HistoryMeter::default(),
             history_measured: now,
             inflow: Inflow::new(now),
-            load: LoadMeter::default(),
-            scrub_next: 0,
-            stored_bytes: None,
         }
     }
 }
@@ -49,8 +48,8 @@ impl Maintenance {
         self.storage.note_failure(self.storage.grow_ahead());
         self.instances.scans.redo.collect(&self.volume);
         self.storage.find_lost();
-        state.pace = self.pace(state);
-        state.pace.runs(|| self.storage.prepare_and_flush());
+        let has_paused = (state.local.schedule).has_paused(self.volume.vdl(), state.last_round);
+        self.flush_at_pace(state, has_paused);
         self.volume.flush_pending();
         // The other steps would block on files that a lazy restore has not downloaded yet.
         let is_restoring = self.storage.is_restoring();
@@ -69,20 +68,30 @@ impl Maintenance {
             local.history_measured = Instant::now();
             self.measure_history(&mut local.history);
         }
-        if local.idleness.begins(self.volume.vdl(), state.last_round) {
-            self.flush_for_space();
-        }
-        // Repairs take their bytes from the budget first, but compaction keeps at least half of it.
-        let budget = state.earned(self.storage.options.background_bytes_per_s);
-        self.rewrite_in_slices(budget.saturating_sub(repaired).max(budget / 2), state);
-        // Filling a missing copy is more urgent than searching for corruption.
-        if repaired == 0 {
-            self.scrub(budget, state);
-        }
+        let rate = self.storage.options.background_bytes_per_s;
+        let budget = state.earned(rate);
+        let allowance = Allowance {
+            elapsed: state.last_round,
+            // Repairs take their bytes from the budget first, but compaction keeps at least half of it.
+            compaction_bytes: budget.saturating_sub(repaired).max(budget / 2),
+            slice_bytes: rate.div_ceil(SLICES),
+            // Filling a missing copy is more urgent than searching for corruption.
+            scrub_bytes: if repaired == 0 { budget } else { 0 },
+            is_idle: false,
+        };
+        let mut schedule = std::mem::take(&mut state.local.schedule);
+        let nodes = &mut LocalNodes(self, state);
+        let Ok(()) = schedule.compact_and_scrub(nodes, self.volume.vdl(), allowance);
+        state.local.schedule = schedule;
+    }
+
+    fn flush_at_pace(&self, state: &mut RoundState, has_paused: bool) {
+        state.pace = self.pace(state);
+        (state.pace).runs(|| self.storage.prepare_and_flush(has_paused));
     }
 
     /// Chooses the pace of background I/O: throttled, unless records would pile up or the work falls behind its budget.
-    pub(super) fn pace(&self, state: &mut RoundState) -> Pace {
+    fn pace(&self, state: &mut RoundState) -> Pace {
         let bytes = self
             .storage
             .live_nodes()
@@ -90,8 +99,8 @@ impl Maintenance {
             .map(|node| node.store.unflushed_bytes())
             .max();
         let bytes = bytes.unwrap_or(0);
-        state.is_backlogged =
-            state.local.inflow.is_high(bytes, Instant::now()) || bytes >= 2 * FLUSH_AT_MEMORY_BYTES;
+        state.is_backlogged = state.local.inflow.is_high(bytes, Instant::now())
+            || bytes >= 2 * FlushLimits::DEFAULT.memory_bytes;
         match state.is_backlogged {
             true => Pace::Unthrottled,
             false => Pace::within(
@@ -101,26 +110,57 @@ impl Maintenance {
         }
     }
 
-    fn scrub(&self, mut budget: u64, state: &mut RoundState) {
-        let mut nodes = self.storage.live_nodes();
-        nodes.retain(|node| !node.reach.is_hung());
-        let Some(node) = nodes.get(state.local.scrub_next % nodes.len().max(1)) else {
-            return;
+    /// Compacts each full node and collects its garbage, for about `budget` bytes. Returns whether work may be left.
+    pub(crate) fn rewrite(&self, budget: u64, load: Load) -> bool {
+        let (roots, full) = (self.storage.roots(), self.storage.full());
+        let responsive = full.iter().filter(|node| !node.reach.is_hung());
+        let (used, has_more) = compact_together(
+            || responsive.clone().map(|node| &*node.store).collect(),
+            (&roots, load),
+            (budget, TURN_BYTES_MAX),
+            || !self.storage.is_closed(),
+            |error| self.storage.background.note(error),
+        );
+        self.compacted_bytes.fetch_add(used, Ordering::Relaxed);
+        has_more
+    }
+}
+
+/// The nodes of this process during the slices of a round.
+struct LocalNodes<'a>(&'a Maintenance, &'a mut RoundState);
+
+/// A node's failure goes into the status, and the round goes on for the others.
+impl Tended for LocalNodes<'_> {
+    type Error = Infallible;
+
+    fn stores(&self) -> Vec<Arc<NodeStore>> {
+        let nodes = self.0.storage.live_nodes().into_iter();
+        let responsive = nodes.filter(|node| !node.reach.is_hung());
+        responsive.map(|node| node.store.clone()).collect()
+    }
+
+    fn compact(&mut self, bytes: u64, load: Load) -> Result<bool, Infallible> {
+        Ok(self.1.pace.runs(|| self.0.rewrite(bytes, load)))
+    }
+
+    fn scrub(&mut self, store: &NodeStore, bytes: u64) -> Result<bool, Infallible> {
+        let node = self.0.volume.node(store.identity().node);
+        // Its disk may have failed during an earlier slice.
+        let Some(node) = node.filter(|it| !it.is_lost() && !it.reach.is_hung()) else {
+            return Ok(true);
         };
-        if state.local.load.load().is_heavy() {
-            let count = || nodes.iter().map(|node| node.store.used_bytes()).sum();
-            (state.local.stored_bytes).take_if(|(_, counted)| counted.elapsed() >= COUNT_EVERY);
-            let (stored, _) =
-                *(state.local.stored_bytes).get_or_insert_with(|| (count(), Instant::now()));
-            budget = unhurried_scrub_budget(budget, stored, state.last_round);
+        let scrubbed = node.corruption.lock().scrub(store, bytes);
+        let report = scrubbed.map_err(|error| self.0.storage.background.note(error));
+        let report = report.unwrap_or_default();
+        (self.0.scrubbed_bytes).fetch_add(report.bytes, Ordering::Relaxed);
+        Ok(report.finished)
+    }
+
+    fn between_slices(&mut self) -> bool {
+        let is_open = !self.0.storage.is_closed();
+        if is_open {
+            self.0.flush_at_pace(self.1, false);
         }
-        match node.corruption.lock().scrub(&node.store, budget) {
-            Ok(report) => {
-                self.scrubbed_bytes
-                    .fetch_add(report.bytes, Ordering::Relaxed);
-                state.local.scrub_next += usize::from(report.finished);
-            }
-            Err(error) => self.storage.background.note(error),
-        }
+        is_open
     }
 }

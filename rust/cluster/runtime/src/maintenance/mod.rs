@@ -6,7 +6,6 @@
 //! The thread works in *rounds*, each under the maintenance lock. A round is the same in every cluster, apart from how
 //! it learns of absent nodes, and from the upkeep that storage servers do themselves (`local_nodes`, `servers`).
 
-mod compaction;
 pub(crate) mod gc_horizon;
 mod linker;
 mod local_nodes;

@@ -1,9 +1,8 @@
-//! Frees disk space when the cluster is idle or closing, and estimates the space that past versions take.
+//! Frees disk space while the cluster runs and when it closes, and estimates the space that past versions take.
 
 use std::time::{Duration, Instant};
 
 use aurora_node::HistoryMeter;
-use aurora_node::policy::flush_frees_space;
 use aurora_os::error::Result;
 use aurora_os::util::clock::{retention_clock_us, wall_us};
 use aurora_os::util::deadline::Deadline;
@@ -19,31 +18,6 @@ const CLOSE_MAX: Duration = Duration::from_secs(1);
 const CLOSE_STEP_BYTES: u64 = 24 << 20;
 
 impl Maintenance {
-    /// Flushes where that frees disk space, and removes the WAL files that a burst of commits has left.
-    pub(super) fn flush_for_space(&self) {
-        let (storage, devices) = (&self.storage, self.volume.devices());
-        let full = storage.full();
-        for device in devices.iter().filter(|_| storage.read_only.is_none()) {
-            let (wal, is_hung) = (
-                device.log(),
-                device.nodes().iter().any(|id| storage.is_hung(id)),
-            );
-            let flush = || {
-                let shrinks = wal.is_oversized();
-                drop(device.io_unless_stalled()?);
-                storage.flush(device)?;
-                match shrinks {
-                    true => self.volume.check_owner().and_then(|()| device.shrink()),
-                    false => Ok(()),
-                }
-            };
-            let nodes = full.iter().filter(|it| device.nodes().contains(it.id()));
-            if !is_hung && flush_frees_space(&wal, nodes.map(|node| &*node.store)) {
-                storage.note_failure(flush());
-            }
-        }
-    }
-
     /// Estimates the share of bytes that only past versions need, with one node as the sample.
     pub(super) fn measure_history(&self, meter: &mut HistoryMeter) {
         let mut full = self.storage.full().into_iter();
@@ -122,7 +96,7 @@ impl Maintenance {
         let is_late = || Instant::now() >= deadline;
         self.sweep_until(deadline, &is_late)?;
         self.volume.wait_for_assigned(&is_late)?;
-        self.flush_for_space();
+        self.storage.flush_for_space();
         self.advance_gc_horizon(&mut SpaceShortage::default())?;
         let mut idle_rounds = 0;
         // Allow two rounds that do not use up their budget. The first builds the images of freed pages and raises the

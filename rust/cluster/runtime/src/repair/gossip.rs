@@ -1,8 +1,7 @@
 //! Lets the lagging copies in this process catch up from their peers.
 //!
 //! The nodes do that themselves, as storage servers do: a copy that hears a peer's summary asks for the records or
-//! pages that it lacks, and has a second peer confirm the pages. Servers send summaries all the time. Here only a copy
-//! that is known to lag gets one, so an idle cluster sends none, and the most urgent copies go first.
+//! pages that it lacks, and has a second peer confirm the pages. [`find_lagging`] decides who hears one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,12 +9,12 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use aurora_control::repair::{BackOff, CONCURRENT_REPAIRS_MAX};
-use aurora_control::sort_by_urgency;
+use aurora_coordinator::catch_up::{CopyId, Lag, Source, find_lagging};
 use aurora_node::ToNode;
 use aurora_os::error::Result;
 use aurora_os::io::parallel::parallel_map;
 use aurora_page::Lsn;
-use aurora_proto::{Copy, Job, NodeId, NodeSet, Volume};
+use aurora_proto::{Copy, Job, NodeId, Volume};
 use aurora_redo::PgId;
 use aurora_volume::link::local_network::{Conversation, LocalNetwork, Undelivered};
 use aurora_volume::node::Node;
@@ -29,8 +28,6 @@ use crate::repair::node_rebuild::failure;
 /// peer can.
 const SUMMARIES_MAX: usize = 12;
 
-type CopyId = (PgId, NodeId);
-
 /// The copies that are catching up. Changed only under the maintenance lock.
 pub(crate) struct CatchUps {
     /// The most urgent first.
@@ -43,11 +40,8 @@ pub(crate) struct CatchUps {
 
 #[derive(Default)]
 struct CatchUp {
-    copy: CopyId,
-    /// The group's last durable record, as of this round.
-    upto: Lsn,
-    /// The available copies that have it.
-    healthy: NodeSet,
+    /// As of this round.
+    lag: Lag,
     /// Whether commits need this copy, so that no rate limit applies.
     is_awaited: bool,
     conversation: Conversation,
@@ -95,7 +89,7 @@ impl CatchUps {
     /// The group of each, in their order.
     #[cfg(test)]
     pub(crate) fn groups(&self) -> Vec<PgId> {
-        self.running.lock().iter().map(|it| it.copy.0).collect()
+        self.running.lock().iter().map(|it| it.lag.copy.0).collect()
     }
 
     /// Whether any copy of a node needs a repair.
@@ -105,7 +99,7 @@ impl CatchUps {
 
     /// Drops the repairs of copies that are gone, or on another timeline. Gossip then finds out again what they lack.
     pub(crate) fn forget(&self, is_over: impl Fn(PgId, NodeId) -> bool) {
-        (self.running.lock()).retain(|it| !is_over(it.copy.0, it.copy.1));
+        (self.running.lock()).retain(|it| !is_over(it.lag.copy.0, it.lag.copy.1));
         self.pending.lock().retain(|(pg, id)| !is_over(*pg, *id));
     }
 
@@ -127,7 +121,7 @@ impl Repair {
     /// Returns whether more records are on their way, and the last failure.
     pub(crate) fn gossip(&self) -> (bool, Result<()>) {
         let mut running = self.catch_ups.running.lock();
-        self.find_lagging(&mut running);
+        self.add_lagging(&mut running);
         if running.is_empty() {
             return (false, Ok(()));
         }
@@ -137,7 +131,7 @@ impl Repair {
             it.awaits_pages() || it.conversation.bytes > 0 && Instant::now() >= until
         };
         for it in running.iter_mut() {
-            let has_caught_up = it.healthy.contains(it.copy.1);
+            let has_caught_up = it.lag.healthy.contains(it.lag.copy.1);
             if has_caught_up || it.back_off.is_ready(now) && !it.awaits_pages() {
                 outcome = self.take_turn(&network, it, should_pause).and(outcome);
                 has_more |= it.is_talking() && !it.awaits_pages();
@@ -200,7 +194,7 @@ impl Repair {
                         .iter()
                         .any(CatchUp::is_talking);
                 if is_busy {
-                    self.storage.prepare_and_flush();
+                    self.storage.prepare_and_flush(false);
                 }
             }
             if outcome.is_ok() || self.catch_ups.pending() == 0 {
@@ -212,50 +206,35 @@ impl Repair {
     }
 
     /// Adds the available copies that lack durable records, and sorts all by urgency.
-    fn find_lagging(&self, running: &mut Vec<CatchUp>) {
+    fn add_lagging(&self, running: &mut Vec<CatchUp>) {
         let nodes = self.storage.live_nodes();
         if nodes.is_empty() {
             return;
         }
-        let mut known = BTreeMap::from_iter(running.drain(..).map(|it| (it.copy, it)));
-        for copy in self.catch_ups.pending.lock().iter() {
-            known.entry(*copy).or_default();
-        }
+        let mut known = BTreeMap::from_iter(running.drain(..).map(|it| (it.lag.copy, it)));
+        let mut begun = self.catch_ups.pending.lock().clone();
+        begun.extend(known.keys());
         let (vdl, floor) = (self.volume.vdl(), self.storage.floor());
-        let mut durable = self.volume.durable_by_group(vdl);
-        let mut healthy = vec![NodeSet::EMPTY; durable.len()];
-        // A later record may still be in flight, and an SCL that is not a record's LSN needs a flush to be durable.
-        let is_cut = |(pg, upto): &(PgId, &mut Lsn)| **upto == vdl && self.volume.pgcl(*pg) > vdl;
-        for (pg, upto) in (0..).map(PgId).zip(&mut durable).filter(is_cut) {
+        let pgcls = self.volume.durable_by_group(Lsn::MAX);
+        let last_durable = |pg| {
             let named = |node: &Arc<Node>| node.with_copy(pg, |copy| copy.last_upto(vdl))?;
-            let last = self.volume.last_upto(pg, vdl);
-            *upto = last.or_else(|| nodes.iter().find_map(named)).unwrap_or(vdl);
-        }
-        for node in nodes.iter().filter(|node| is_available(node)) {
-            for (pg, scl) in node.scls() {
-                match durable.get(pg.0 as usize) {
-                    Some(upto) if scl >= *upto => _ = healthy[pg.0 as usize].insert(node.id()),
-                    Some(_) => {
-                        known.entry((pg, node.id())).or_default();
-                        if scl < floor.max(Lsn(1)) {
-                            self.catch_ups.pending.lock().insert((pg, node.id()));
-                        }
-                    }
-                    None => {}
-                }
+            (self.volume.last_upto(pg, vdl)).or_else(|| nodes.iter().find_map(named))
+        };
+        let available = nodes.iter().filter(|node| is_available(node));
+        let scls = available.flat_map(|node| {
+            let id = node.id();
+            (node.scls().into_iter()).map(move |(pg, scl)| ((pg, id), scl))
+        });
+        for lag in find_lagging((vdl, &pgcls), last_durable, scls, begun) {
+            if lag.scl.is_some_and(|scl| scl < floor.max(Lsn(1))) {
+                self.catch_ups.pending.lock().insert(lag.copy);
             }
+            running.push(CatchUp {
+                lag,
+                is_awaited: !self.volume.is_write_quorum(lag.copy.0, lag.healthy),
+                ..known.remove(&lag.copy).unwrap_or_default()
+            });
         }
-        running.extend(known.into_iter().map(|((pg, id), it)| {
-            let healthy = healthy.get(pg.0 as usize).copied().unwrap_or_default();
-            CatchUp {
-                copy: (pg, id),
-                upto: durable.get(pg.0 as usize).copied().unwrap_or_default(),
-                is_awaited: !self.volume.is_write_quorum(pg, healthy),
-                healthy,
-                ..it
-            }
-        }));
-        sort_by_urgency(running, |it| it.healthy.len());
     }
 
     /// Lets a copy talk to its peers until it has caught up, gets no further, or `should_pause`.
@@ -265,8 +244,8 @@ impl Repair {
         it: &mut CatchUp,
         should_pause: impl Fn(&CatchUp) -> bool,
     ) -> Result<()> {
-        let ((pg, id), moves_pages) = (it.copy, it.awaits_pages());
-        let was_pending = self.catch_ups.pending.lock().contains(&it.copy);
+        let ((pg, id), moves_pages) = (it.lag.copy, it.awaits_pages());
+        let was_pending = self.catch_ups.pending.lock().contains(&it.lag.copy);
         (it.conversation.bytes, it.conversation.records) = (0, 0);
         let node = self.volume.node(id);
         // A lost node is filled from the beginning once it is rebuilt.
@@ -295,9 +274,9 @@ impl Repair {
         }
         let mut pending = self.catch_ups.pending.lock();
         if it.is_done {
-            pending.remove(&it.copy);
+            pending.remove(&it.lag.copy);
         } else if it.is_talking() {
-            pending.insert(it.copy);
+            pending.insert(it.lag.copy);
         }
         outcome
     }
@@ -309,10 +288,10 @@ impl Repair {
         it: &mut CatchUp,
         should_pause: impl Fn(&CatchUp) -> bool,
     ) -> Result<()> {
-        let ((pg, id), mut failed, mut summaries) = (it.copy, None, 0..SUMMARIES_MAX);
+        let ((pg, id), mut failed, mut summaries) = (it.lag.copy, None, 0..SUMMARIES_MAX);
         let (mut peers, before) = (self.peers_of(node, it), node.scl(pg));
         node.with_state(|state| state.ask_again(pg));
-        while !node.has_upto(pg, it.upto) {
+        while !node.has_upto(pg, it.lag.upto) {
             if !it.is_talking() {
                 if peers.is_empty() || summaries.next().is_none() {
                     let is_stuck = node.scl(pg) == before && self.should_advance(it);
@@ -341,25 +320,28 @@ impl Repair {
         Ok(())
     }
 
-    /// The peers that a copy hears from, the best sources first. Adjacent groups get different ones.
+    /// The peers that a copy hears from, the best sources first.
     fn peers_of(&self, node: &Node, it: &CatchUp) -> Vec<NodeId> {
-        let (pg, mut peers) = (it.copy.0, self.storage.peers(node));
-        peers.retain(|peer| peer.holds(pg));
-        let first = pg.0 as usize % peers.len().max(1);
-        peers.rotate_left(first);
-        peers.sort_by_cached_key(|peer| {
-            let (is_tail, damage) = (self.volume.is_tail(peer.id()), peer.store.damage());
-            (!peer.has_upto(pg, it.upto), is_tail, !damage.is_empty())
-        });
-        peers.iter().map(|peer| peer.id()).collect()
+        let source = |peer: &Arc<Node>| {
+            Some(Source {
+                id: peer.id(),
+                scl: peer.scl(it.lag.copy.0)?,
+                is_tail: self.volume.is_tail(peer.id()),
+                is_damaged: !peer.store.damage().is_empty(),
+            })
+        };
+        let peers = self.storage.peers(node);
+        (it.lag).order_sources(peers.iter().filter_map(source).collect())
     }
 
     /// Whether it is a failure if a copy gets nothing. A log-only copy may have to wait until it can skip a range, and
     /// a short lag may outlast a pause of the peers.
     fn should_advance(&self, it: &CatchUp) -> bool {
-        let ((pg, id), full) = (it.copy, self.storage.full());
-        let is_pending = self.catch_ups.pending.lock().contains(&it.copy);
-        is_pending && !self.volume.is_tail(id) && full.iter().any(|peer| peer.has_upto(pg, it.upto))
+        let ((pg, id), full) = (it.lag.copy, self.storage.full());
+        let is_pending = self.catch_ups.pending.lock().contains(&it.lag.copy);
+        is_pending
+            && !self.volume.is_tail(id)
+            && full.iter().any(|peer| peer.has_upto(pg, it.lag.upto))
     }
 }
 
@@ -369,10 +351,9 @@ fn is_available(node: &Node) -> bool {
 
 /// Tells a copy what a peer has, as far as that is durable.
 fn send_summary(network: &LocalNetwork, peer: NodeId, node: &Node, it: &mut CatchUp) {
-    let (pg, id) = it.copy;
-    if let Some(mut summary) = network.summary(peer, pg) {
-        summary.gaps.retain(|gap| gap.after < it.upto);
-        summary.upto = summary.upto.min(it.upto);
+    let (pg, id) = it.lag.copy;
+    if let Some(summary) = network.summary(peer, pg) {
+        let summary = it.lag.durable_part(summary);
         node.with_state(|state| state.ask_again(pg));
         it.conversation.send(peer, id, ToNode::Summary(summary));
     }

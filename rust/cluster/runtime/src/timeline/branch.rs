@@ -212,13 +212,7 @@ impl LocalVolume for LockedVolume<'_, '_> {
     fn log_epoch(&mut self, next: &Manifest) -> Result<()> {
         for (device, _) in &self.wals {
             let nodes = device.nodes();
-            let entry = LogEntry::Install {
-                nodes,
-                tickets: Default::default(),
-                epoch: next.epoch,
-                history: next.history.clone(),
-            };
-            if let Err(error) = device.append_always(&[entry]) {
+            if let Err(error) = device.append_always(&[LogEntry::install(nodes, next)]) {
                 self.timeline.storage.background.note(error);
                 let failed = self.nodes.iter().filter(|node| nodes.contains(node.id()));
                 failed.for_each(|node| node.mark_wal_failed("its WAL failed"));

@@ -1,9 +1,9 @@
-//! Decides when the WAL is flushed into layers, and flushes it.
+//! Flushes the WALs into layers when their schedule says so.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use aurora_node::policy;
+use aurora_node::schedule::{Flush, FlushLimits, Occasion};
 use aurora_os::error::Result;
 use aurora_proto::NodeSet;
 
@@ -26,22 +26,18 @@ impl Storage {
     }
 
     /// Preallocates WAL files, and flushes each device for which a flush is due or was requested.
-    pub fn prepare_and_flush(&self) {
-        let soon = self.background.flush_soon.swap(false, Ordering::Relaxed);
-        for device in self.volume.devices().iter() {
-            // A stalled disk must not delay the work for the others.
-            if device.nodes().iter().any(|id| self.is_hung(id)) {
-                continue;
-            }
-            if let Err(error) = device.io_unless_stalled().map(drop) {
-                self.background.note(error);
-                continue;
-            }
+    pub fn prepare_and_flush(&self, has_paused: bool) {
+        let occasion = Occasion {
+            is_requested: self.background.flush_soon.swap(false, Ordering::Relaxed),
+            has_paused,
+        };
+        let is_full = |device: &Device| self.due_flush(device, Occasion::default()).is_some();
+        for device in self.volume.devices().iter().filter(|it| self.answers(it)) {
             loop {
                 match device.log().prepare() {
                     // Stop preallocating once a flush is due. A busy writer may use up new files as fast as they are
                     // created, and only a flush frees old ones.
-                    Ok(true) if !self.is_closed() && !self.is_flush_due(device) => {}
+                    Ok(true) if !self.is_closed() && !is_full(device) => {}
                     Ok(_) => break,
                     Err(error) => {
                         self.background.note(error);
@@ -49,9 +45,7 @@ impl Storage {
                     }
                 }
             }
-            if soon || self.is_flush_due(device) {
-                self.note_failure(self.flush(device));
-            }
+            self.note_failure(self.flush_if_due(device, occasion));
         }
         // Retry any failed write of a node's copy states.
         for node in self.live_nodes().iter().filter(|it| !it.reach.is_hung()) {
@@ -59,10 +53,40 @@ impl Storage {
         }
     }
 
-    fn is_flush_due(&self, device: &Device) -> bool {
+    /// Flushes where that frees disk space, and removes the WAL files that a burst of commits has left.
+    pub fn flush_for_space(&self) {
+        let occasion = Occasion {
+            is_requested: false,
+            has_paused: true,
+        };
+        for device in self.volume.devices().iter().filter(|it| self.answers(it)) {
+            self.note_failure(self.flush_if_due(device, occasion));
+        }
+    }
+
+    /// Whether a device's disk is neither hung nor stalled. Such a disk must not delay the work for the others.
+    fn answers(&self, device: &Device) -> bool {
+        let note = |error| self.background.note(error);
+        !device.nodes().iter().any(|id| self.is_hung(id))
+            && device.io_unless_stalled().map_err(note).is_ok()
+    }
+
+    fn due_flush(&self, device: &Device, occasion: Occasion) -> Option<Flush> {
         let living = self.live_nodes();
         let nodes = living.iter().filter(|it| device.nodes().contains(it.id()));
-        policy::is_flush_due(&device.log(), nodes.map(|node| &*node.store))
+        let stores = Vec::from_iter(nodes.map(|node| node.store.clone()));
+        FlushLimits::DEFAULT.due(&device.log(), &stores, occasion)
+    }
+
+    fn flush_if_due(&self, device: &Device, occasion: Occasion) -> Result<()> {
+        let Some(flush) = self.due_flush(device, occasion) else {
+            return Ok(());
+        };
+        self.flush(device)?;
+        match flush.shrinks_wal {
+            true => self.volume.check_owner().and_then(|()| device.shrink()),
+            false => Ok(()),
+        }
     }
 
     /// Flushes the nodes of a device to layers, then trims its WAL.

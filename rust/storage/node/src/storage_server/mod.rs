@@ -3,7 +3,8 @@
 //!
 //! Any number of threads may call it. It needs one for [`Rounds`], and an [`Environment`].
 //!
-//! Lock order: [`StorageServer::slot`], and then that of `shared_host`. The other locks are leaves.
+//! Lock order: [`StorageServer::slot`], and then that of `shared_host`. The other locks are leaves, except for that of
+//! the schedule, which only upkeep takes.
 
 mod environment;
 mod local;

@@ -3,10 +3,9 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::time::Duration;
 
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, VolumeState};
+use aurora_proto::{Manifest, NodeId, VolumeState};
 use aurora_store::NodeStore;
 use parking_lot::Mutex;
 
@@ -14,9 +13,9 @@ use crate::corruption::CorruptionRepair;
 use crate::directory::{Directory, Marks};
 use crate::host::Host;
 use crate::node::Node;
-use crate::policy::LoadMeter;
 use crate::refill_limit::RefillLimit;
-use crate::space::{HistoryMeter, Idleness};
+use crate::schedule::Schedule;
+use crate::space::HistoryMeter;
 use crate::storage_server::StorageServer;
 use crate::storage_server::peers::Peers;
 use crate::storage_server::shared_host::SharedHost;
@@ -28,17 +27,15 @@ pub(super) struct Served {
     pub(super) identity: Identity,
     pub(super) server: SharedHost,
     pub(super) repairs: Mutex<CorruptionRepair>,
-    pub(super) refill_limit: Mutex<RefillLimit>,
+    pub(super) refill_limit: Mutex<RefillLimit<NodeId>>,
     pub(super) peers: Mutex<Peers>,
     pub(super) repaired: AtomicU64,
     /// Whether it has corruption that it cannot repair.
     pub(super) is_corrupt: AtomicBool,
     pub(super) size: Mutex<Size>,
     /// Only upkeep locks these.
-    pub(super) idleness: Mutex<Idleness>,
+    pub(super) schedule: Mutex<Schedule>,
     pub(super) history: Mutex<HistoryMeter>,
-    /// With the time of its last measurement.
-    pub(super) load: Mutex<(LoadMeter, Duration)>,
     /// Whether garbage collection waits for a flush.
     pub(super) flush_soon: AtomicBool,
     /// The marks that are on disk.
@@ -70,9 +67,8 @@ impl Served {
             repaired: AtomicU64::new(0),
             is_corrupt: AtomicBool::new(false),
             size: Mutex::default(),
-            idleness: Mutex::default(),
+            schedule: Mutex::default(),
             history: Mutex::default(),
-            load: Mutex::new((LoadMeter::default(), env.now())),
             flush_soon: AtomicBool::new(false),
             marks: Mutex::new(marks),
             marking: Mutex::default(),

@@ -1,16 +1,18 @@
 //! What a storage server does by itself: flush, compaction, garbage collection, scrub and gossip.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aurora_proto::Manifest;
-use aurora_store::{LogError, NodeStore, Shortage, StoreError, is_full};
+use aurora_store::{Load, LogError, NodeStore, Shortage, StoreError, is_full};
 use parking_lot::MutexGuard;
 
 use crate::message::{Caller, HostError, ToNode};
 use crate::node::Node;
 use crate::node_server::NodeServer;
-use crate::policy::{Compaction, flush_frees_space, is_flush_due, slices, unhurried_scrub_budget};
+use crate::policy::Compaction;
+use crate::schedule::{Allowance, Occasion, Tended};
 use crate::storage_server::messages::Serving;
 use crate::storage_server::served::Served;
 use crate::storage_server::{Slot, StorageServer};
@@ -94,7 +96,7 @@ impl Rounds {
                     Err(error) if is_full(&error) => Ok(()),
                     marked => marked.map_err(|it| it.to_string()),
                 };
-                if let Err(fault) = tend(storage, served, is_slow).and_then(mark) {
+                if let Err(fault) = tend(storage, served, elapsed, is_slow).and_then(mark) {
                     served.server.fail(&mut served.server.host.lock(), fault);
                 }
                 let now = storage.env.now();
@@ -114,7 +116,10 @@ impl Rounds {
 
 /// Sends the requests that the rate limit has delayed.
 fn continue_refills(storage: &StorageServer, served: &Served, elapsed: Duration) {
-    let due = served.refill_limit.lock().tick(elapsed);
+    let mut limit = served.refill_limit.lock();
+    limit.tick(elapsed);
+    let due = Vec::from_iter(std::iter::from_fn(|| limit.next_due()));
+    drop(limit);
     for (peer, message) in due {
         storage.env.note_activity();
         let route = served.peers.lock().route(peer);
@@ -188,7 +193,12 @@ fn unless_full<T>(
     }
 }
 
-fn tend(storage: &StorageServer, served: &Served, is_slow: bool) -> Result<(), String> {
+fn tend(
+    storage: &StorageServer,
+    served: &Served,
+    elapsed: Duration,
+    is_slow: bool,
+) -> Result<(), String> {
     let id = served.identity.node;
     let is_tail = served.server.host.lock().tails.contains(id);
     let (store, wal) = {
@@ -210,37 +220,39 @@ fn tend(storage: &StorageServer, served: &Served, is_slow: bool) -> Result<(), S
     if is_slow {
         measure(storage, served, &store);
     }
+    let vdl = (served.server.host.lock().nodes.get(&id)).map(Node::vdl_hint);
+    let vdl = vdl.unwrap_or_default();
     let work = || -> Result<(), HostError> {
         unless_full(storage, wal.prepare())?;
         // A log-only node keeps a blob until the references to it are in a layer, and they are few.
         let keeps_blobs = is_tail && is_slow && store.layers().is_empty() && store.has_blobs()?;
-        let has_paused = is_slow && has_paused(served);
-        let shrinks = has_paused && wal.is_oversized();
-        if is_flush_due(&wal, [&*store])
-            || keeps_blobs && store.unflushed_bytes() > 0
-            || is_slow && served.flush_soon.swap(false, Ordering::Relaxed)
-            || has_paused && flush_frees_space(&wal, [&*store])
-        {
+        let occasion = Occasion {
+            is_requested: keeps_blobs && store.unflushed_bytes() > 0
+                || is_slow && served.flush_soon.swap(false, Ordering::Relaxed),
+            has_paused: served.schedule.lock().has_paused(vdl, elapsed),
+        };
+        let limits = storage.directory.sizes.flush;
+        if let Some(flush) = limits.due(&wal, std::slice::from_ref(&store), occasion) {
             storage.env.note_activity();
             unless_full(storage, Serving(storage, served).flush())?;
-        }
-        if shrinks {
-            unless_full(storage, wal.shrink())?;
+            if flush.shrinks_wal {
+                unless_full(storage, wal.shrink())?;
+            }
         }
         // From here on no epoch changes, and no data from a peer arrives. Commits and reads go on.
-        let mut background = served.server.background.lock();
+        let background = served.server.background.lock();
         if is_slow && leave_groups(served) {
             Serving(storage, served).flush()?;
         }
-        let rate = storage.background_bytes_per_s.load(Ordering::Relaxed);
-        let begun = storage.env.now();
-        for slice in slices(rate, SLICE_BYTES_PER_S) {
-            let has_more = scrub_and_compact(storage, served, &store, slice)?;
-            if !has_more || storage.env.now() - begun >= TICK {
-                break;
-            }
-            MutexGuard::bump(&mut background);
-        }
+        let mut node = Tending {
+            storage,
+            served,
+            store: &store,
+            background,
+            begun: storage.env.now(),
+        };
+        let allowance = allowance(storage, elapsed);
+        (served.schedule.lock()).compact_and_scrub(&mut node, vdl, allowance)?;
         let Some(manifest) = served.peers.lock().manifest.clone() else {
             return Ok(());
         };
@@ -250,41 +262,61 @@ fn tend(storage: &StorageServer, served: &Served, is_slow: bool) -> Result<(), S
     work().map_err(|error| error.to_string())
 }
 
-/// Spends one slice. Returns whether another would find work.
-fn scrub_and_compact(
-    storage: &StorageServer,
-    served: &Served,
-    store: &NodeStore,
-    slice: u64,
-) -> Result<bool, HostError> {
-    let (budget, mut used) = (slice.div_ceil(COMPACT_SHARE), 0);
-    let stored = served.size.lock().bytes;
-    let load = served.load.lock().0.load();
-    let scrubbed = match storage.env.is_idle() {
-        true => unhurried_scrub_budget(budget * SLOW_EVERY, stored, IDLE_TICK),
-        false if load.is_heavy() => unhurried_scrub_budget(budget, stored, TICK),
-        false => budget,
-    };
-    let has_scrubbed_all = served.repairs.lock().scrub(store, scrubbed)?.finished;
-    let manifest = served.peers.lock().manifest.clone();
-    let roots = manifest.and_then(|it| served.server.host.lock().roots(served.identity.node, &it));
-    if let Some(roots) = roots {
-        let load = {
-            let ((meter, measured), now) = (&mut *served.load.lock(), storage.env.now());
-            let elapsed = now - std::mem::replace(measured, now);
-            meter.measure(roots.vdl, store.pages_read(), elapsed)
+fn allowance(storage: &StorageServer, elapsed: Duration) -> Allowance {
+    let rate = storage.background_bytes_per_s.load(Ordering::Relaxed);
+    let (bytes, is_idle) = (rate.div_ceil(COMPACT_SHARE), storage.env.is_idle());
+    Allowance {
+        elapsed,
+        compaction_bytes: bytes,
+        slice_bytes: SLICE_BYTES_PER_S / COMPACT_SHARE,
+        scrub_bytes: if is_idle { bytes * SLOW_EVERY } else { bytes },
+        is_idle,
+    }
+}
+
+/// A server's node during the slices of a round.
+struct Tending<'s> {
+    storage: &'s StorageServer,
+    served: &'s Served,
+    store: &'s Arc<NodeStore>,
+    background: MutexGuard<'s, ()>,
+    begun: Duration,
+}
+
+impl Tended for Tending<'_> {
+    type Error = HostError;
+
+    fn stores(&self) -> Vec<Arc<NodeStore>> {
+        vec![self.store.clone()]
+    }
+
+    fn compact(&mut self, bytes: u64, load: Load) -> Result<bool, HostError> {
+        let (served, id, mut used) = (self.served, self.served.identity.node, 0);
+        let manifest = served.peers.lock().manifest.clone();
+        let Some(roots) = manifest.and_then(|it| served.server.host.lock().roots(id, &it)) else {
+            return Ok(false);
         };
         let compaction = Compaction {
             load,
-            ..Compaction::new(&roots, budget)
+            ..Compaction::new(&roots, bytes)
         };
-        let compacted = compaction.run(store, drop);
-        unless_full(storage, compacted.map(|bytes| used = bytes))?;
+        let compacted = compaction.run(self.store, drop);
+        unless_full(self.storage, compacted.map(|bytes| used = bytes))?;
+        if used > 0 {
+            self.storage.env.note_activity();
+        }
+        Ok(used >= bytes / 2)
     }
-    if used > 0 {
-        storage.env.note_activity();
+
+    fn scrub(&mut self, store: &NodeStore, bytes: u64) -> Result<bool, HostError> {
+        Ok(self.served.repairs.lock().scrub(store, bytes)?.finished)
     }
-    Ok(!has_scrubbed_all || used >= budget / 2)
+
+    /// The round ends after a tick, so that the next one can flush.
+    fn between_slices(&mut self) -> bool {
+        MutexGuard::bump(&mut self.background);
+        self.storage.env.now() - self.begun < TICK
+    }
 }
 
 fn measure(storage: &StorageServer, served: &Served, store: &NodeStore) {
@@ -304,12 +336,6 @@ fn estimate_history(served: &Served) {
     {
         served.size.lock().history_share = Some(share);
     }
-}
-
-/// True once when the commits pause. An idle node would never fill the memory that triggers a flush.
-fn has_paused(served: &Served) -> bool {
-    let vdl = (served.server.host.lock().nodes.get(&served.identity.node)).map(Node::vdl_hint);
-    vdl.is_some_and(|vdl| served.idleness.lock().begins(vdl, TICK * SLOW_EVERY as u32))
 }
 
 /// Drops the copies that have moved to other nodes. Returns whether there were any.

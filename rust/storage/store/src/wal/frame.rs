@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use aurora_proto::{NodeId, NodeSet};
+use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::varint::{Reader, put_u64};
 use aurora_redo::{History, PgBatch, PgId, RedoError};
 use bytes::Bytes;
@@ -87,6 +87,16 @@ impl LogEntry {
             nodes: nodes_of(&tickets),
             tickets,
             batch,
+        }
+    }
+
+    /// The entry by which nodes take a manifest's epoch and timeline, if no answer waits for it.
+    pub fn install(nodes: NodeSet, manifest: &Manifest) -> LogEntry {
+        LogEntry::Install {
+            nodes,
+            tickets: Default::default(),
+            epoch: manifest.epoch,
+            history: manifest.history.clone(),
         }
     }
 

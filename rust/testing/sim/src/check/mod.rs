@@ -27,8 +27,6 @@ impl Simulation {
         self.tick_loads();
         self.tick_clones();
         if !self.config.servers {
-            self.scrub_corrupted_nodes();
-            self.rebuild_corrupt_tails();
             self.leave_groups();
         }
         self.tick_manifest_loss();
@@ -496,7 +494,8 @@ fn compare_engine_page(got: &Page, expected: &Content) -> Result<Content, String
 /// could bring back the corrupt file.
 fn passes_scrub(store: &NodeStore) -> bool {
     let is_durable = |blob: BlobId| store.has_durable_blob(blob).is_ok_and(|kept| kept);
-    store.scrub(u64::MAX).is_ok()
+    // The first call may only end the pass that the node's own scrub has begun.
+    (0..2).all(|_| store.scrub(u64::MAX).is_ok())
         && store.damage().is_empty()
         && store.blobs().is_ok_and(|it| it.into_iter().all(is_durable))
 }

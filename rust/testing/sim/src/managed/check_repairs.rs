@@ -5,26 +5,27 @@ use aurora_proto::NodeId;
 
 use super::Occurrence;
 use crate::simulation::Simulation;
+use crate::simulation::messages::page_bytes;
 
 /// A leaky bucket that checks the repair rate limit. Transferred bytes fill it, and it drains at the budgeted rate, so
 /// the limit is checked over every time interval.
 #[derive(Debug, Default)]
 pub(super) struct LeakyBucket {
     bytes: u64,
-    at_us: u64,
+}
+
+impl LeakyBucket {
+    /// A tick has passed.
+    pub(super) fn drain(&mut self, budget: u64) {
+        self.bytes = self.bytes.saturating_sub(budget);
+    }
 }
 
 impl Simulation {
     /// Checks that the earlier transfers of pages had left room in the budget for this one.
-    pub(super) fn check_budget(&mut self, sent: u64) {
-        let (now_us, budget) = (self.queue.now_us(), self.config.repair_bytes);
-        let meter = &mut self.managed.meter;
-        let drained = (now_us - meter.at_us) * budget / self.config.tick_us();
-        let bytes = meter.bytes.saturating_sub(drained);
-        *meter = LeakyBucket {
-            bytes: bytes + sent,
-            at_us: now_us,
-        };
+    pub(super) fn check_budget(&mut self, answer: &ToNode) {
+        let (bytes, budget) = (self.managed.meter.bytes, self.config.repair_bytes);
+        self.managed.meter.bytes += page_bytes(answer.data().1);
         if bytes >= budget {
             self.fail(format!(
                 "repairs: over budget, {bytes} bytes ahead of {budget} a tick"

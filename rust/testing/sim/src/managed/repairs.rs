@@ -1,69 +1,42 @@
-//! Drives the [`Budget`] of repairs. The nodes fill their copies themselves, by gossip. As in an embedded cluster, a
-//! request for pages waits until the writer has bytes to spend, and requests for records never wait.
+//! Passes the nodes' requests for pages through the product's [`RefillLimit`]. One limit serves the whole cluster, as
+//! an embedded cluster's budget does.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
-use aurora_node::policy::Budget;
-use aurora_node::{Caller, Out, ToNode};
-use aurora_page::{Lsn, PageId};
+use aurora_node::{Caller, Out, RefillLimit, ToNode};
+use aurora_page::Lsn;
 use aurora_proto::{Ask, NodeId};
 use aurora_redo::PgId;
 
 use super::Occurrence;
 use crate::env::net::InstanceId;
 use crate::simulation::Simulation;
-use crate::simulation::messages::payload_bytes;
 
 #[derive(Debug, Default)]
 pub(super) struct Repairs {
-    /// At most one for each copy, the oldest first.
-    waiting: VecDeque<PageRequest>,
+    /// Holds the requests that have reached their sources.
+    limit: RefillLimit<(NodeId, Caller)>,
     /// The copies that have asked for pages and are not complete yet. Each has its first request, and the number of
     /// groups that the volume had then.
     unfinished: BTreeMap<(PgId, NodeId), (Ask, usize)>,
-    budget: Budget,
-}
-
-/// A request for pages that has reached its source.
-#[derive(Clone, Copy, Debug)]
-struct PageRequest {
-    source: NodeId,
-    from: Caller,
-    asker: NodeId,
-    ask: Ask,
-    first: PageId,
 }
 
 impl Simulation {
-    /// Keeps a message for a later round of repairs if it asks for pages. Returns whether it does.
-    pub(crate) fn defers_to_repairs(
-        &mut self,
-        source: NodeId,
-        from: Caller,
-        message: &ToNode,
-    ) -> bool {
-        let (&ToNode::Ask { asker, ask, resume }, true) = (message, self.config.kind.is_managed())
-        else {
-            return false;
+    /// Gives a message to its node, unless it asks for pages and must wait for the limit.
+    pub(crate) fn on_node_message(&mut self, node: NodeId, from: Caller, message: ToNode) {
+        let copy = match message {
+            ToNode::Ask { asker, ask, resume } if resume.is_some() => Some((asker, ask)),
+            _ => None,
         };
-        let Some(first) = resume else { return false };
-        let new = PageRequest {
-            source,
-            from,
-            asker,
-            ask,
-            first,
+        let Some((asker, ask)) = copy.filter(|_| self.config.kind.is_managed()) else {
+            return self.deliver_to_node(node, from, message, |_| {});
         };
         let (repairs, groups) = (&mut self.managed.repairs, self.meta.latest().pgs.len());
         (repairs.unfinished.entry((ask.pg, asker))).or_insert((ask, groups));
-        let mut waiting = repairs.waiting.iter_mut();
-        match waiting.find(|it| (it.ask.pg, it.asker) == (ask.pg, asker)) {
-            // Gossip takes a request that waits for a lost one, and starts over.
-            Some(old) if (old.ask.epoch, old.first) > (ask.epoch, first) => {}
-            Some(old) => *old = new,
-            None => repairs.waiting.push_back(new),
+        if let Some(message) = repairs.limit.admit((node, from), message) {
+            self.give_pages((node, from), message);
         }
-        true
     }
 
     /// Whether the volume has grown since an unfinished repair began.
@@ -92,45 +65,40 @@ impl Simulation {
     /// Runs one round of repairs, until the byte budget is used up.
     pub(super) fn repair_some(&mut self, writer: Option<InstanceId>) {
         let mut repairs = std::mem::take(&mut self.managed.repairs);
-        (repairs.waiting).retain(|it| self.still_lacks(it.asker, &it.ask));
         (repairs.unfinished).retain(|(_, id), (ask, _)| self.still_lacks(*id, ask));
-        repairs.budget.grant(self.config.repair_bytes);
-        let asks = Vec::from_iter(repairs.waiting.iter().map(|it| it.ask));
+        // The limit takes a tick for a second.
+        repairs.limit.bytes_per_s = Some(self.config.repair_bytes);
+        repairs.limit.tick(Duration::from_secs(1));
+        let asks = Vec::from_iter(repairs.unfinished.values().map(|(ask, _)| *ask));
         self.managed.repairs = repairs;
-        if writer.is_none() {
-            return;
+        self.managed.meter.drain(self.config.repair_bytes);
+        if writer.is_some() {
+            self.lose_only_source(&asks);
         }
-        self.lose_only_source(&asks);
-        while self.managed.repairs.budget.left() > 0
-            && let Some(request) = self.managed.repairs.waiting.pop_front()
-        {
-            let moved = self.give_pages(request);
-            self.managed.repairs.budget.spend(moved);
+        while let Some((to, request)) = self.managed.repairs.limit.next_due() {
+            self.give_pages(to, request);
         }
-        if !self.managed.repairs.waiting.is_empty() {
+        if writer.is_some() && self.managed.repairs.limit.is_delaying() {
             self.count(Occurrence::RepairsThrottled);
             self.disturb_repairs();
         }
     }
 
-    /// Lets a source answer a request, and returns the size of its answer. A source that has failed meanwhile loses the
-    /// request.
-    fn give_pages(&mut self, request: PageRequest) -> u64 {
-        let PageRequest {
-            source, asker, ask, ..
-        } = request;
+    /// Lets a source answer a request. One that has failed meanwhile loses it.
+    fn give_pages(&mut self, (source, from): (NodeId, Caller), request: ToNode) {
         if self.hanging().contains(source) {
-            return 0;
+            return;
         }
-        let (resume, mut bytes) = (Some(request.first), 0);
-        let message = ToNode::Ask { asker, ask, resume };
-        self.deliver_to_node(source, request.from, message, |out| {
+        let mut answers = Vec::new();
+        self.deliver_to_node(source, from, request, |out| {
             if let Out::Peer { message, .. } = out {
-                bytes += payload_bytes(message);
+                answers.push(message.clone());
             }
         });
-        self.check_budget(bytes);
-        bytes
+        for answer in answers {
+            self.managed.repairs.limit.charge(&answer);
+            self.check_budget(&answer);
+        }
     }
 
     /// Grows the volume during a repair and then kills the writer. Repairs are too short for random faults to do both.

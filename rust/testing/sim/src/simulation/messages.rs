@@ -136,6 +136,11 @@ pub(crate) fn payload_bytes(message: &ToNode) -> u64 {
     };
     let mut packed = Vec::new();
     batch.encode_into(&mut packed);
+    packed.len() as u64 + page_bytes(exports)
+}
+
+/// Returns the size of the images and records of pages.
+pub(crate) fn page_bytes(exports: &[Export]) -> u64 {
     let chains = || exports.iter().flat_map(|export| &export.chains);
     let images = chains()
         .flat_map(|chain| &chain.images)
@@ -143,7 +148,7 @@ pub(crate) fn payload_bytes(message: &ToNode) -> u64 {
     let records = chains()
         .flat_map(|chain| &chain.records)
         .map(|record| record.op.len());
-    (packed.len() + images.chain(records).sum::<usize>()) as u64
+    images.chain(records).sum::<usize>() as u64
 }
 
 /// Describes a message for the trace.

@@ -61,8 +61,6 @@ pub struct Simulation {
     pub(crate) home: BTreeMap<NodeId, usize>,
     /// The log-only nodes.
     pub(crate) tails: NodeSet,
-    /// The number of consecutive checks at which each log-only node had corruption.
-    pub(crate) tail_corrupt_checks: BTreeMap<NodeId, u32>,
     pub(crate) instances: BTreeMap<InstanceId, Instance>,
     pub(crate) model: Model,
     pub(crate) table: Table,
@@ -175,7 +173,6 @@ impl Simulation {
             stragglers: Default::default(),
             home,
             tails,
-            tail_corrupt_checks: BTreeMap::new(),
             instances: BTreeMap::from([(first.id, first)]),
             model: Model::default(),
             table: Table::new(config.page_bytes),

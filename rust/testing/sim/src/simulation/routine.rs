@@ -1,7 +1,6 @@
 //! The simulated cluster's normal work between injected faults: writes, compaction and restarts.
 
 use aurora_coordinator::Send;
-use aurora_node::{Out, ToNode};
 use aurora_proto::Refused;
 
 use crate::check::model::ModelMtr;
@@ -151,34 +150,26 @@ impl Simulation {
         // Every simulated node message names a database instance as its sender, so use the newest one. Gossip itself
         // runs only between storage nodes, but it can trigger a blob transfer, which needs a reply address.
         let from = self.caller(self.newest_instance());
-        let manifest = self.meta.latest();
+        self.gossip(machine, from);
         for id in self.machines[machine].ids {
-            let running = &mut self.machines[machine];
-            let round = running
-                .incarnation(id)
-                .and_then(|_| running.gossip(id, &manifest));
-            if let Some((to, summaries)) = round {
-                let messages = summaries.into_iter().map(ToNode::Summary);
-                let outs = messages.map(|message| Out::Peer { to, from, message });
-                self.route(machine, Some(id), outs.collect());
-            }
             self.repair_corruption(id, from);
         }
         if !self.machines[machine].up {
             return;
         }
-        if self.work.chance(300) {
-            let manifest = self.meta.latest();
-            let before = self.machines[machine].disk.operations();
-            let done = self.machines[machine]
-                .flush()
-                .and_then(|()| self.machines[machine].compact_and_collect(&manifest));
-            self.charge_disk_time(machine, before);
-            self.note(format_args!("m{machine} tends its layers"));
-            if let Err(error) = done {
-                self.on_disk_failure(machine, error);
-            }
+        let (manifest, is_requested) = (self.meta.latest(), self.requests_flush());
+        let before = self.machines[machine].disk.operations();
+        let done = self.machines[machine].tend(&manifest, is_requested, self.data_loss_nodes);
+        self.charge_disk_time(machine, before);
+        self.note(format_args!("m{machine} tends its layers"));
+        if let Err(error) = done {
+            self.on_disk_failure(machine, error);
         }
+    }
+
+    /// Randomly asks for a flush, as backups, loads and released groups do.
+    pub(crate) fn requests_flush(&mut self) -> bool {
+        self.work.chance(100)
     }
 
     /// Cuts a machine's power and schedules its restart. If it is the only machine, all instances die too.

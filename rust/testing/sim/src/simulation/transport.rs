@@ -21,12 +21,6 @@ impl Simulation {
         self.instances[&id].caller()
     }
 
-    pub(crate) fn on_node_message(&mut self, node: NodeId, from: Caller, message: ToNode) {
-        if !self.defers_to_repairs(node, from, &message) {
-            self.deliver_to_node(node, from, message, |_| {});
-        }
-    }
-
     /// Lets a node handle a message now. `observe` sees what it puts out.
     pub(crate) fn deliver_to_node(
         &mut self,

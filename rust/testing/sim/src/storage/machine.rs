@@ -9,7 +9,8 @@ use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_node::policy::Compaction;
+use aurora_coordinator::catch_up::CopyId;
+use aurora_node::schedule::Schedule;
 use aurora_node::{CorruptionRepair, Host, HostConfig, Node, NodeServer};
 use aurora_page::Lsn;
 use aurora_proto::{ClusterId, Manifest, NodeId, NodeSet};
@@ -36,6 +37,9 @@ pub struct Machine {
     pub(super) host: Host,
     /// The repairs of those nodes.
     pub(super) repairs: BTreeMap<NodeId, CorruptionRepair>,
+    pub(super) schedule: Schedule,
+    /// How many summaries each lagging copy has heard, if this is the only machine.
+    pub(super) summaries: BTreeMap<CopyId, usize>,
     /// What runs in place of these on a storage server that is up.
     pub(super) process: Option<Process>,
     /// Which nodes it has, running or not.
@@ -96,6 +100,8 @@ impl Machine {
             disk,
             host: empty_host(config),
             repairs: BTreeMap::new(),
+            schedule: Schedule::default(),
+            summaries: BTreeMap::new(),
             process: None,
             ids,
             up: true,
@@ -292,7 +298,7 @@ impl Machine {
         self.up = false;
         self.host.stop();
         (self.repairs, self.process) = (BTreeMap::new(), None);
-        self.syncing = false;
+        (self.schedule, self.syncing) = (Schedule::default(), false);
         self.disk = self.disk.crash(seed);
         (self.log_is_flipped, self.wal_is_misdirected) = (false, false);
         self.busy_until_us = 0;
@@ -368,35 +374,6 @@ impl Machine {
     /// Flushes the nodes' buffered records to layers, and trims the WAL.
     pub fn flush(&mut self) -> Result<(), String> {
         self.server().flush().map_err(|e| e.to_string())
-    }
-
-    /// Runs compaction and GC. Corruption is handled elsewhere.
-    pub fn compact_and_collect(&mut self, manifest: &Manifest) -> Result<(), String> {
-        self.host.kept = manifest.histories().cloned().map(Arc::new).collect();
-        if self.ids.len() > 1 && self.config.shares_merges() {
-            return self.compact_together(manifest);
-        }
-        let has_maps = self.config.kind.workload().is_some();
-        for id in Vec::from_iter(self.nodes.keys().copied()) {
-            let Some((store, node)) = self.alive(id).and_then(|it| Some((it.store.clone()?, it)))
-            else {
-                continue;
-            };
-            // List the groups whose storage compaction may free if their extent maps show no page in use. Exclude the
-            // first group, which holds the catalogue, and all groups of page-level runs, which have no extent maps.
-            let groups = node.copies.keys().filter(|pg| has_maps && pg.0 > 0);
-            let groups: Vec<PgId> = groups.copied().collect();
-            if let Some(roots) = self.host.roots(id, manifest) {
-                let vacate = |pg| store.reclaim_if_unused(pg, &roots).map(drop);
-                let vacated = groups.into_iter().try_for_each(vacate);
-                let compacted = Compaction::new(&roots, 64 << 10).run(&store, drop);
-                if let Some(error) = vacated.err().filter(|it| !it.other_copy_may_have_it()) {
-                    return Err(error.to_string());
-                }
-                compacted.map_err(|e| e.to_string())?;
-            }
-        }
-        Ok(())
     }
 
     /// Reports a page image above the VDL. That is a violation, because a recovery may still truncate its records.

@@ -1,10 +1,11 @@
 //! Drives the storage nodes of `aurora-node` on machines with a faulty disk.
 
 pub mod blobs;
+mod gossip;
 pub mod machine;
-mod merges;
 mod observe;
 pub(crate) mod repair;
 pub(crate) mod server;
 pub(crate) mod tails;
+mod upkeep;
 pub(crate) mod wals;

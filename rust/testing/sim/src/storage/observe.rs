@@ -40,12 +40,9 @@ impl Machine {
         }
     }
 
-    /// Writes all accepted entries to the WAL, syncs it and returns the resulting replies. A flush follows if it is due.
+    /// Writes all accepted entries to the WAL, syncs it and returns the resulting replies.
     pub fn sync(&mut self) -> Vec<Out> {
-        let mut synced = self.server().sync();
-        if self.unflushed_bytes() >= self.config.flush_bytes {
-            synced = synced.and_then(|outs| self.server().flush().map(|()| outs));
-        }
+        let synced = self.server().sync();
         self.observe(synced.unwrap_or_else(|error| vec![Out::Failed(error)]))
     }
 

@@ -1,4 +1,4 @@
-//! Drives scrubbing and repair on the nodes whose data an injected fault has corrupted.
+//! Drives the repair of the nodes whose data an injected fault has corrupted.
 
 use std::cell::RefCell;
 
@@ -9,21 +9,6 @@ use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
 
 impl Simulation {
-    /// Completes a scrub pass on each node with injected data loss.
-    pub(crate) fn scrub_corrupted_nodes(&mut self) {
-        for id in self.data_loss_nodes {
-            let machine = &mut self.machines[self.home[&id]];
-            if let Some(store) = machine.alive(id).and_then(|node| node.store.clone()) {
-                // Ignore an I/O error, because the next periodic check scrubs again.
-                let _ = machine
-                    .repairs
-                    .entry(id)
-                    .or_default()
-                    .scrub(&store, u64::MAX);
-            }
-        }
-    }
-
     /// Runs one round of corruption repair on a node.
     pub(crate) fn repair_corruption(&mut self, id: NodeId, from: Caller) {
         if !self.data_loss_nodes.contains(id) {
@@ -37,11 +22,22 @@ impl Simulation {
         };
         let repair = machine.repairs.entry(id).or_default();
         let round = repair.round(&RefCell::new(&mut machine.host), &store, &manifest);
+        let has_failing_disk = repair.has_failing_disk();
         if let Some(error) = round.failure.filter(|_| round.needs_restart) {
             return self.on_disk_failure(home, error);
         }
         for file in round.repaired {
             self.note(format_args!("{id} has repaired {file}"));
+        }
+        if has_failing_disk {
+            self.note(format_args!(
+                "{id} is marked as lost: its corruption persists"
+            ));
+            self.lose(id);
+            if !self.config.kind.rebuilds_online() {
+                self.start_instance();
+            }
+            return;
         }
         if round.is_stuck {
             self.mark_abandoned_incomplete(id);

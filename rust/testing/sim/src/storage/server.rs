@@ -117,6 +117,7 @@ impl Machine {
                 .config
                 .part_bytes()
                 .min(8 * self.config.gossip_reply_bytes),
+            flush: self.config.flush_limits(),
             flush_bytes: self.config.flush_bytes,
         };
         Directory::new(self.arc(), node_dir(self.node_id())).with_sizes(sizes)
@@ -330,8 +331,7 @@ impl Simulation {
             ))
         };
         let had = copies(self).unwrap_or_default();
-        // A run is too short to fill the memory at which upkeep flushes.
-        if self.work.chance(300) {
+        if self.requests_flush() {
             self.call_node(id, |it| it.flush());
         }
         self.call_server(machine, &[], |it| {

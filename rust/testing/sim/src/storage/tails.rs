@@ -15,9 +15,6 @@ use crate::simulation::Simulation;
 use crate::writer::instance::{Instance, Writing};
 use crate::writer::loads::Loads;
 
-/// The number of consecutive checks with corruption after which a log-only node is rebuilt.
-const CORRUPT_CHECKS_MAX: u32 = 10;
-
 impl Simulation {
     /// Updates the set of log-only nodes after a membership change.
     pub(crate) fn set_tails(&mut self, tails: NodeSet) {
@@ -117,27 +114,6 @@ impl Simulation {
             self.fail(format!(
                 "tails: {pg} is truncated to {last}, and ends with {record} there"
             ));
-        }
-    }
-
-    /// Rebuilds log-only nodes whose corruption persists. Usually it disappears when the layer is trimmed.
-    pub(crate) fn rebuild_corrupt_tails(&mut self) {
-        for id in self.data_loss_nodes.intersection(self.tails) {
-            let store = self.machines[self.home[&id]].node_store(id);
-            let is_damaged =
-                store.is_some_and(|store| store.is_alive() && !store.damage().is_empty());
-            let checks = self.tail_corrupt_checks.entry(id).or_default();
-            *checks = if is_damaged { *checks + 1 } else { 0 };
-            if *checks > CORRUPT_CHECKS_MAX {
-                *checks = 0;
-                self.note(format_args!(
-                    "{id} is marked as lost: its corruption persists"
-                ));
-                self.lose(id);
-                if !self.config.kind.rebuilds_online() {
-                    self.start_instance();
-                }
-            }
         }
     }
 

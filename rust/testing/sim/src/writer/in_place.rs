@@ -89,12 +89,7 @@ impl LocalVolume for Simulation {
 
     fn log_epoch(&mut self, next: &Manifest) -> Result<(), Self::Error> {
         for (index, machine) in self.machines.iter().enumerate() {
-            let entry = [LogEntry::Install {
-                nodes: machine.ids,
-                tickets: Default::default(),
-                epoch: next.epoch,
-                history: next.history.clone(),
-            }];
+            let entry = [LogEntry::install(machine.ids, next)];
             let logged = machine
                 .log
                 .iter()
