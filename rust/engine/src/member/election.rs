@@ -1,8 +1,8 @@
 //! Who becomes the owner when there is none.
 //!
 //! The directory lock, or the writer's lease, admits only one owner. The election only decides who tries first: the
-//! owner gives each member a *rank* in advance, and a member waits the longer, the higher its rank is. The caller passes
-//! in all times.
+//! owner gives each member a *rank* in advance, and a member waits the longer, the higher its rank is. The caller
+//! passes in all times.
 
 use std::sync::Arc;
 use std::time::Duration;

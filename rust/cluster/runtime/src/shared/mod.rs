@@ -10,7 +10,8 @@
 //! Every handle is a [`member::Member`], even in the process that holds the directory lock, which additionally runs an
 //! [`owner::Owner`]. That member works on the sequencer itself. Handles stay valid when the owner changes.
 //!
-//! [`aurora_engine::member`] has the protocol of a link, and the election. This module gives it sockets, threads and clocks.
+//! [`aurora_engine::member`] has the protocol of a link, and the election. This module gives them sockets, threads and
+//! clocks.
 //!
 //! In a distributed cluster the owner is the holder of the writer's lease, and each connection is a tunnel over TLS.
 //!

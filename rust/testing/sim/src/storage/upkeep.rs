@@ -1,4 +1,4 @@
-//! Runs the product's [`Schedule`](aurora_node::schedule::Schedule) on a machine that is not a storage server, with sizes that a short run crosses.
+//! Runs the product's schedule of upkeep on a machine that is not a storage server, with sizes that a short run crosses.
 
 use std::cell::RefCell;
 use std::sync::Arc;
