@@ -32,7 +32,7 @@ OFFLINE = {
     "AWS_XRAY_SDK_ENABLED": "false",
     "OTEL_SDK_DISABLED": "true",
 }
-# It is not told the second address.
+# It is not told the second address. With a named dialect, only `enable_connect_failover` makes it ask for that in time.
 CLIENT = """
 import os, sys, psycopg
 from aws_advanced_python_wrapper import AwsWrapperConnection
@@ -41,7 +41,7 @@ from aws_advanced_python_wrapper.errors import FailoverSuccessError
 connection = AwsWrapperConnection.connect(
     psycopg.Connection.connect, host="127.0.0.11", port=int(sys.argv[1]), user="admin", dbname="aurora",
     autocommit=True, plugins="failover_v2", cluster_instance_host_pattern="127.0.0.?", enable_telemetry=False,
-    wrapper_dialect="aurora-pg",
+    wrapper_dialect="aurora-pg", enable_connect_failover=True,
 )
 
 def write():
