@@ -1,5 +1,6 @@
 import math
 import os
+import re
 import socket
 import subprocess
 import time
@@ -36,7 +37,9 @@ while True:
             raise
         time.sleep(0.1)
 exporter.terminate()
-print("errors:", [line for line in exporter.stderr if "level=error" in line or "level=warn" in line])
+# Its collector `bgwriter` reads columns that PostgreSQL 17 has moved, so it logs an error on both servers.
+errors = [line for line in exporter.stderr if "level=error" in line or "level=warn" in line]
+print("errors:", [re.sub(r"\b(ts|duration_seconds)=\S+ ", "", line) for line in errors])
 
 metrics = {}
 for line in page.splitlines():
