@@ -47,6 +47,14 @@ def test_a_role_from_two_grantors_is_listed_once(served):
     with served.connect() as admin:
         assert ask(admin, "SHOW GRANTS FOR ann")[-1] == ("GRANT `readers`@`%` TO `ann`@`%`",)
         assert ask(admin, "SELECT count(*) FROM mysql.default_roles WHERE user = 'ann'") == [(1,)]
+        edges = "SELECT from_user, with_admin_option FROM mysql.role_edges WHERE to_user = 'ann'"
+        assert ask(admin, edges) == [("readers", "N")]
+        served.db.sql("GRANT readers TO ann WITH ADMIN OPTION GRANTED BY bob")
+        assert ask(admin, edges) == [("readers", "Y")]
+        assert ask(admin, "SHOW GRANTS FOR ann")[1:] == [("GRANT `readers`@`%` TO `ann`@`%` WITH ADMIN OPTION",)]
+    with served.connect(user="ann") as ann:
+        applicable = "SELECT role_name, is_grantable FROM information_schema.applicable_roles"
+        assert ask(ann, applicable) == [("readers", "YES")]
 
 
 def test_a_not_null_does_not_take_the_name_of_a_dropped_check(served):

@@ -1,5 +1,7 @@
 //! What is stored of a role.
 
+use std::collections::BTreeMap;
+
 use aurora_sql_syntax::password::{MySqlVerifier, Verifier};
 use aurora_sql_syntax::{MemberOptions, RoleOptions};
 use serde::{Deserialize, Serialize};
@@ -116,6 +118,15 @@ impl Role {
     /// What MySQL's logins are checked against.
     pub fn mysql_hashes(&self) -> Option<&MySqlVerifier> {
         self.mysql_password.as_ref().or(self.sha2_password.as_ref())
+    }
+
+    /// The roles that were granted to it, each once, and whether any grantor has added the admin option.
+    pub fn granted_roles(&self) -> BTreeMap<u32, bool> {
+        let mut roles = BTreeMap::new();
+        for of in &self.member_of {
+            *roles.entry(of.role).or_insert(false) |= of.is_admin;
+        }
+        roles
     }
 
     /// The roles that are active when it logs in.

@@ -149,14 +149,15 @@ fn routines(of: &Holder<'_>) -> Rows {
 
 fn role_edges(listing: &Listing<'_>) -> Rows {
     each(&listing.holders(&|_| true), &|of| {
-        let rows = of.role.member_of.iter().filter_map(|edge| {
-            let role = account_of(&listing.objects, edge.role)?;
+        let granted = of.role.granted_roles().into_iter();
+        let rows = granted.filter_map(|(oid, is_admin)| {
+            let role = account_of(&listing.objects, oid)?;
             Some(row![
                 role.host,
                 role.user,
                 of.name.host,
                 of.name.user,
-                letter(edge.is_admin)
+                letter(is_admin)
             ])
         });
         rows.collect()

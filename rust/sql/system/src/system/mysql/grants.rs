@@ -145,11 +145,10 @@ pub(super) fn rows(listing: &Listing<'_>) -> Result<Rows> {
         lines.push(statement(&grant.scope, name, &|of| grant.has(of)));
     }
     for (is_admin, option) in [(false, ""), (true, " WITH ADMIN OPTION")] {
-        let granted = role.member_of.iter().filter(|of| of.is_admin == is_admin);
-        let granted = granted.filter_map(|of| objects.get(of.role));
+        let granted = role.granted_roles().into_iter();
+        let granted = granted.filter_map(|(oid, own)| objects.get(oid).filter(|_| own == is_admin));
         let mut names = Vec::from_iter(granted.map(|of| account(&of.name.name)));
         names.sort();
-        names.dedup();
         if !names.is_empty() {
             lines.push(format!(
                 "GRANT {} TO {}{option}",

@@ -99,15 +99,15 @@ pub(super) fn applicable_roles(listing: &Listing<'_>, needs_admin_option: bool) 
         let Some(member) = objects.role(oid) else {
             continue;
         };
-        for edge in &member.member_of {
-            if !members.contains(&edge.role) {
-                members.push(edge.role);
+        for (granted, is_admin) in member.granted_roles() {
+            if !members.contains(&granted) {
+                members.push(granted);
             }
             if let [Some(user), Some(grantee), Some(role)] =
-                [own, oid, edge.role].map(|of| account_of(objects, of))
-                && (edge.is_admin || !needs_admin_option)
+                [own, oid, granted].map(|of| account_of(objects, of))
+                && (is_admin || !needs_admin_option)
             {
-                let is_default = oid == own && member.default_roles().any(|of| of == edge.role);
+                let is_default = oid == own && member.default_roles().any(|of| of == granted);
                 rows.push(row![
                     user.user,
                     user.host,
@@ -115,7 +115,7 @@ pub(super) fn applicable_roles(listing: &Listing<'_>, needs_admin_option: bool) 
                     grantee.host,
                     role.user,
                     role.host,
-                    yes(edge.is_admin),
+                    yes(is_admin),
                     yes(is_default),
                     "NO"
                 ]);
