@@ -345,7 +345,7 @@ pub fn bind_converted(
     to: &SqlColumn,
 ) -> Result<(Expr, usize)> {
     bind_copy(names, (columns, position), to, |value| {
-        mysql::copied(value, to)
+        mysql::copied(mysql::cut(value, &columns[position], to)?, to)
     })
 }
 

@@ -66,7 +66,7 @@ pub(super) use group::determined_by;
 pub(super) use names::{Names, named};
 pub(super) use programs::MySqlValue;
 pub(super) use query::{check_derived, check_distinct_order, count_found_rows};
-pub(super) use store::{copied, label_number};
+pub(super) use store::{copied, cut, label_number};
 pub(super) use types::{as_computed, catalog_shape, shape_of};
 pub(super) use user_variables::UserVariables;
 

@@ -191,6 +191,50 @@ pub fn copied(value: Expr, to: &SqlColumn) -> Result<Expr> {
     }
 }
 
+/// The most characters and the most bytes of a column's text.
+fn text_limits(column: &SqlColumn) -> [Expr; 2] {
+    let ty = column.mysql_type();
+    let (length, any) = (integer(ty.length().unwrap_or(u32::MAX)), integer(u32::MAX));
+    match ty.is_lob() && column.collation().charset().char_bytes_max() > 1 {
+        true => [any, length],
+        false => [length, any],
+    }
+}
+
+/// `ALTER TABLE` cuts a string, and does not convert it, if its kind, its collation and the size of its length stay.
+pub fn cut(value: Expr, from: &SqlColumn, to: &SqlColumn) -> Result<Expr> {
+    use MySqlType::{Binary, Char, Text, Varbinary, Varchar};
+    let (old, new) = (from.mysql_type(), to.mysql_type());
+    if from.collation() != to.collation() || old.length() <= new.length() {
+        return Ok(value);
+    }
+    let (name, char_bytes) = (
+        text_constant(&to.name),
+        to.collation().charset().char_bytes_max(),
+    );
+    let is_short = |length: u32, bytes: u32| length.saturating_mul(bytes) <= u32::from(u8::MAX);
+    let text = |value: Expr| {
+        let ([chars, bytes], is_lob) = (text_limits(to), Expr::boolean(new.is_lob()));
+        call("_cut_text", [value, name.clone(), chars, bytes, is_lob])
+    };
+    let bytes =
+        |value: Expr, length: u32| call("_cut_bytes", [value, name.clone(), integer(length)]);
+    match (&old, &new) {
+        (Char(_), Char(_)) => text(call("rtrim", [value])?),
+        (Text(_), Text(_)) => text(value),
+        (Varchar(old), Varchar(new))
+            if is_short(*old, char_bytes) == is_short(*new, char_bytes) =>
+        {
+            text(value)
+        }
+        (Binary(_), Binary(new)) => bytes(value, *new),
+        (Varbinary(old), Varbinary(new)) if is_short(*old, 1) == is_short(*new, 1) => {
+            bytes(value, *new)
+        }
+        _ => Ok(value),
+    }
+}
+
 /// What MySQL stores in place of a null that it forgives.
 fn zero(column: &SqlColumn) -> Expr {
     match column.mysql_type() {
@@ -242,12 +286,7 @@ impl Binder<'_> {
                     };
                     converted(value.with_shape(shape), Class::Text)?
                 };
-                let (length, any) = (integer(ty.length().unwrap_or(u32::MAX)), integer(u32::MAX));
-                let [chars, bytes] = if ty.is_lob() && charset.char_bytes_max() > 1 {
-                    [any, length]
-                } else {
-                    [length, any]
-                };
+                let [chars, bytes] = text_limits(column);
                 in_charset(
                     call("_store_text", [value, name, chars, bytes])?,
                     charset,

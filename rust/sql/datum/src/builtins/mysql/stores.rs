@@ -104,6 +104,27 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
                 .collect(),
         ))
     }),
+    // These shorten a value for a narrower column of its own kind. Even the loss of a space is a fault.
+    // The last argument says whether the column is a `TEXT`.
+    scalar("_cut_text(text, text, int8, int8, bool) text", |c, a| {
+        let (kept, rest) = split(a[0].str(), a[2].int() as usize, a[3].int() as usize);
+        if !rest.is_empty() {
+            c.warn(if a[4].bool() {
+                cut_off(c, a)
+            } else {
+                data_truncated(a)
+            })?;
+        }
+        Ok(Datum::text(kept))
+    }),
+    scalar("_cut_bytes(bytea, text, int8) bytea", |c, a| {
+        match a[0].bytes().split_at_checked(a[2].int() as usize) {
+            Some((kept, [_, ..])) => {
+                (c.warn(data_truncated(a))).map(|()| Datum::Bytes(kept.into()))
+            }
+            _ => Ok(a[0].clone()),
+        }
+    }),
     scalar("_store_json(any, text) jsonb", |_, a| {
         let parsed = match &a[0] {
             Datum::Text(text) => json::parse(text),
@@ -239,12 +260,17 @@ fn text(c: &Context, a: &[Datum]) -> Result<Datum> {
             valid
         }
     };
-    let end = chunked::offset(text, chars_max);
-    let (kept, rest) = text.split_at(crate::identifier::truncated(text, end.min(bytes_max)).len());
+    let (kept, rest) = split(text, chars_max, bytes_max);
     if rest.bytes().any(|byte| byte != b' ') {
         c.warn(cut_off(c, a))?;
     }
     Ok(Datum::text(kept))
+}
+
+/// The part of a text that fits, and the rest.
+fn split(text: &str, chars_max: usize, bytes_max: usize) -> (&str, &str) {
+    let end = chunked::offset(text, chars_max);
+    text.split_at(crate::identifier::truncated(text, end.min(bytes_max)).len())
 }
 
 /// The fault of a string that is too long. As a warning it has another number.
