@@ -10,7 +10,7 @@ import pytest
 import aurora_engine as au
 from tests.binlog.peers import TYPE_ROWS, TYPES, RealReplica, contents, log_end, run
 from tests.changes import workload
-from tests.mysql.servers import Server, ask, serving
+from tests.mysql.servers import Server, ask, refusal, serving
 from tests.support import QUICK, eventually
 
 MYSQL_CHANGES = (
@@ -108,6 +108,23 @@ def test_writes_of_every_interface_arrive_across_a_restart(mysql, tmp_path):
         db.sql("create table odd as select 'NaN'::float8 as n")
         assert eventually(replica.fault, every_s=0.05)
         assert "MySQL cannot hold the value of column n" in replica.fault()
+
+
+def test_a_replica_is_listed_while_it_reads(mysql, logged):
+    assert run(logged, "show replicas") == []
+    RealReplica(mysql).follow(logged)
+    ((own_id, uuid),), ((source_id,),) = (
+        run(mysql, "select @@server_id, @@server_uuid"),
+        run(logged, "select @@server_id"),
+    )
+    assert eventually(lambda: run(logged, "show replicas"))
+    assert run(logged, "show replicas") == [(own_id, "", mysql.port, source_id, uuid)]
+    run(logged, "create user ann")
+    with logged.connect(user="ann") as ann:
+        assert refusal(ann, "show replicas") == 1227
+    run(mysql, "stop replica")
+    # A source notices the end of a connection when it writes to it.
+    assert eventually(lambda: run(logged, "create table t (a int)", "drop table t", "show replicas") == [])
 
 
 def test_a_replica_gets_long_fractions_as_mysql_would_store_them(mysql, logged):

@@ -20,6 +20,14 @@ WORK = """
     SHOW TABLE STATUS; SHOW FULL TABLES; DESCRIBE t; SHOW GLOBAL VARIABLES LIKE 'port'; ALTER TABLE t ADD c int;
     CREATE USER u; GRANT SELECT ON t TO u; REVOKE SELECT ON t FROM u; DROP USER u; DROP VIEW v; TRUNCATE t; DROP TABLE t
 """
+DIGESTS = """
+    SELECT left(digest_text, 6), count_star, sum_rows_affected, sum_rows_sent, length(digest),
+      digest_text LIKE '%secret%', 0 < min_timer_wait AND max_timer_wait < sum_timer_wait
+        AND avg_timer_wait BETWEEN min_timer_wait AND max_timer_wait,
+      last_seen BETWEEN first_seen AND now() + INTERVAL 1 SECOND AND first_seen > now() - INTERVAL 1 HOUR
+    FROM performance_schema.events_statements_summary_by_digest
+    WHERE schema_name = 'digested' AND count_star > 1 AND digest_text LIKE '%note%' ORDER BY 1
+"""
 TOPOLOGY = """
     SELECT SERVER_ID, SESSION_ID = 'MASTER_SESSION_ID', CPU, REPLICA_LAG_IN_MILLISECONDS >= 0, IS_CURRENT
     FROM information_schema.replica_host_status
@@ -51,6 +59,41 @@ def counted_commands(server) -> dict[str, int]:
 def test_commands_are_counted_as_in_mysql(served):
     with running_mysql() as real:
         assert counted_commands(served) == counted_commands(real)
+
+
+def digests(server) -> list[tuple]:
+    """Those of some statements by two users."""
+    with server.connect() as admin:
+        for statement in (
+            "CREATE DATABASE digested",
+            "CREATE USER two IDENTIFIED BY 'x'",
+            "GRANT ALL ON digested.* TO two",
+        ):
+            ask(admin, statement)
+        with server.connect(user="two", password="x", database="digested") as other:
+            admin.select_db("digested")
+            ask(admin, "CREATE TABLE note (id int PRIMARY KEY)")
+            ask(admin, "INSERT /* secret */ INTO note VALUES (1), (2)")
+            ask(other, "INSERT INTO note /* secret */ VALUES (3), (4)")
+            for connection in (admin, other, admin):
+                ask(connection, "SELECT id FROM note WHERE id > 1 AND 'secret' <> ''")
+            assert refusal(other, "TABLE performance_schema.events_statements_summary_by_digest") == 1142
+        ask(admin, "SET time_zone = '-09:00'")
+        return ask(admin, DIGESTS)
+
+
+@needs_mysql
+def test_digests_add_up_the_calls_of_all_users_as_in_mysql(served):
+    with running_mysql(performance_schema="ON") as real:
+        assert digests(served) == digests(real) == [("INSERT", 2, 4, 0, 64, 0, 1, 1), ("SELECT", 3, 0, 9, 64, 0, 1, 1)]
+
+
+def test_digests_leave_out_the_statements_of_postgresql(served):
+    served.db.sql("SELECT 1 AS of_postgresql")
+    with served.connect() as admin:
+        ask(admin, "SELECT 1 AS of_mysql")
+        texts = ask(admin, "SELECT digest_text FROM performance_schema.events_statements_summary_by_digest")
+    assert [text for (text,) in texts if " AS of_" in text] == ["SELECT ? AS of_mysql"]
 
 
 def test_the_global_counts_keep_those_of_ended_connections_and_dropped_tables(served):

@@ -47,7 +47,6 @@ impl BinaryLog for Binlog {
         let interrupt = &|| host.check_interrupt().is_err();
         match (statement, self.bounds(interrupt)?) {
             (BinlogStatement::Status, bounds) => self.status(bounds, interrupt),
-            (BinlogStatement::Replicas, _) => Err(Error::unsupported("SHOW REPLICAS")),
             (_, None) => {
                 let state = SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE;
                 Err(Error::new(state, LogFault::Off.to_string()).mysql(1381))

@@ -316,6 +316,7 @@ impl Connection<'_> {
     fn replicate(&mut self, command: u8, body: &[u8]) -> Result<()> {
         self.session.require_privilege(&["REPLICATION SLAVE"])?;
         if command == REGISTER_REPLICA {
+            replica::register(body, self.session)?;
             self.ok();
             return Ok(());
         }

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use aurora_datum::Result;
-use aurora_sql::{Host, Session};
+use aurora_sql::{Host, Registration, Session};
 
 use super::packets::Peer;
 use crate::binlog::Binlog;
 use crate::binlog::dump::{Replica, Request, Wishes};
 use crate::binlog::event::{Event, kind};
+use crate::binlog::input::Input;
 
 struct Client<'a> {
     peer: &'a Peer,
@@ -34,6 +35,23 @@ impl Replica for Client<'_> {
     }
 }
 
+/// Reads `COM_REGISTER_SLAVE`.
+pub(super) fn register(body: &[u8], session: &Session) -> Result<()> {
+    let mut input = Input(body, "request");
+    let (server_id, host) = (input.number(4)? as u32, input.counted(1)?);
+    // A user and a password, which are not shown.
+    _ = (input.counted(1)?, input.counted(1)?);
+    let uuid =
+        (session.user_variable("replica_uuid")).or_else(|| session.user_variable("slave_uuid"));
+    session.register_replica(Some(Registration {
+        server_id,
+        host: String::from_utf8_lossy(host).into_owned(),
+        port: input.number(2)? as u16,
+        uuid: uuid.unwrap_or_default(),
+    }));
+    Ok(())
+}
+
 /// Answers a request for the log, all but its last packet.
 pub(super) fn dump(
     binlog: &Binlog,
@@ -52,7 +70,9 @@ pub(super) fn dump(
         heartbeat: (heartbeat_ns.filter(|ns| *ns > 0.0)).map(|ns| Duration::from_nanos(ns as u64)),
     };
     peer.begin_statement("Binlog Dump");
-    binlog.dump(request, &wishes, &mut Client { peer, session }, &|| {
+    let ended = binlog.dump(request, &wishes, &mut Client { peer, session }, &|| {
         peer.check_interrupt().is_err()
-    })
+    });
+    session.register_replica(None);
+    ended
 }

@@ -58,7 +58,7 @@ SELECT plugin_name, plugin_status, plugin_type FROM information_schema.plugins W
 : plugin_name text | plugin_status text | plugin_type text
 | InnoDB | ACTIVE | STORAGE ENGINE
 | ngram | ACTIVE | FTPARSER
-SELECT count(*) FROM performance_schema.events_statements_summary_by_digest;
+SELECT count(*) FROM performance_schema.events_statements_summary_by_program;
 : count(*) integer
 | 0
 TABLE performance_schema.nothing;

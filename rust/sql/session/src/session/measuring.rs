@@ -110,6 +110,8 @@ impl Measurement {
             entry: stats.and_then(|all| all.entry(statement)),
             sample: Sample {
                 planning: planning.map(|of| of.time),
+                began,
+                has_result: outcome.columns().is_some(),
                 ..Sample::default()
             },
         };

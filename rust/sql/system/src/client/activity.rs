@@ -59,7 +59,17 @@ pub struct Progress {
     pub number: Option<(TxnId, i64)>,
     /// Its session's number among the [`Claims`].
     pub claimant: Option<u64>,
+    /// Set if it has registered as a replica of MySQL.
+    pub replica: Option<Arc<Registration>>,
     times: SessionTimes,
+}
+
+/// What a replica of MySQL says about itself.
+pub struct Registration {
+    pub server_id: u32,
+    pub host: String,
+    pub port: u16,
+    pub uuid: String,
 }
 
 /// How a connection has spent its time from `since_us` to `until_us`.

@@ -35,7 +35,9 @@ use aurora_sql_syntax::CursorOptions;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-pub use activity::{Activities, Activity, Encryption, Signal, Task, Transport, without_passwords};
+pub use activity::{
+    Activities, Activity, Encryption, Registration, Signal, Task, Transport, without_passwords,
+};
 pub(crate) use advisory::AdvisoryLocks;
 pub use advisory::{lock_key, lock_name};
 pub use claims::Claims;
@@ -47,7 +49,7 @@ pub use outbox::{CHANNEL_BYTES_MAX, ChannelRequest, Notification};
 pub use statement_stats::{
     Entry, FinishedStatement, Sample, StatementKey, count_statements_of_thread,
 };
-pub(crate) use statement_stats::{StatementStats, Times};
+pub(crate) use statement_stats::{Figures, StatementStats, Times};
 pub(crate) use usage::command_names;
 pub use usage::{ServerView, Usage};
 

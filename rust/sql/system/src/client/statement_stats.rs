@@ -7,7 +7,7 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_runtime::{generation, wall_us};
 use aurora_sql_catalog::hash_of;
@@ -64,8 +64,11 @@ impl Times {
 pub struct Sample {
     /// Set for the first call that uses a plan.
     pub planning: Option<Duration>,
+    pub began: Option<Instant>,
     pub time: Duration,
     pub rows: u64,
+    /// Whether those rows are a result, and not just a count of changes.
+    pub has_result: bool,
     pub pages_hit: u64,
     pub pages_read: u64,
     pub spilled_bytes: u64,
@@ -77,6 +80,9 @@ pub struct Figures {
     pub planning: Times,
     pub execution: Times,
     pub rows: u64,
+    /// The part of `rows` that was in results.
+    pub rows_sent: u64,
+    pub last_began: Option<Instant>,
     pub pages_hit: u64,
     pub pages_read: u64,
     pub spilled_bytes: u64,
@@ -112,6 +118,8 @@ impl Entry {
         }
         figures.execution.add(sample.time);
         figures.rows += sample.rows;
+        figures.rows_sent += if sample.has_result { sample.rows } else { 0 };
+        figures.last_began = figures.last_began.max(sample.began);
         figures.pages_hit += sample.pages_hit;
         figures.pages_read += sample.pages_read;
         figures.spilled_bytes += sample.spilled_bytes;
@@ -123,6 +131,7 @@ impl Entry {
 pub struct StatementKey {
     pub user: u32,
     pub database: String,
+    pub dialect: Dialect,
     pub query_id: i64,
 }
 
@@ -268,6 +277,7 @@ impl StatementStats {
         let key = StatementKey {
             user: of.user,
             database: of.database.to_owned(),
+            dialect: of.dialect,
             query_id,
         };
         if let Some((entry, _)) = self.table()?.entries.get(&key) {

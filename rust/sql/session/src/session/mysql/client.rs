@@ -7,7 +7,7 @@ use aurora_session::Host;
 use aurora_sql_catalog::mysql::Charset;
 use aurora_sql_catalog::{Identity, SearchPath};
 use aurora_sql_syntax::mysql::ddl::RoleChoice;
-use aurora_sql_system::client::{Activity, ServerView, Signal};
+use aurora_sql_system::client::{Activity, Registration, ServerView, Signal};
 
 use super::BinaryLog;
 use crate::session::{Session, SqlDatabase};
@@ -66,6 +66,13 @@ impl Session {
     /// Lets it answer the statements about replication.
     pub fn set_binary_log(&mut self, log: Arc<dyn BinaryLog>) {
         self.mysql.binary_log = Some(log);
+    }
+
+    /// Lists its connection in `SHOW REPLICAS`, or takes it off that list.
+    pub fn register_replica(&self, replica: Option<Registration>) {
+        if let Some(activity) = self.state.activity.get() {
+            activity.progress.lock().replica = replica.map(Arc::new);
+        }
     }
 
     /// Makes an UPDATE count the rows that it has found, and not only those that it has changed.

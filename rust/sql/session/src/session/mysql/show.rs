@@ -57,9 +57,7 @@ impl Session {
             }
             Shown::Binlog(statement) => {
                 self.require_privilege(match statement {
-                    BinlogStatement::Events { .. } | BinlogStatement::Replicas => {
-                        &["REPLICATION SLAVE"]
-                    }
+                    BinlogStatement::Events { .. } => &["REPLICATION SLAVE"],
                     _ => &["SUPER", "REPLICATION CLIENT"],
                 })?;
                 if matches!(statement, BinlogStatement::Status) {

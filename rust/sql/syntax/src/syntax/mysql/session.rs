@@ -357,7 +357,6 @@ fn show(r: &mut Reader<'_>) -> Result<Option<Shown>> {
     let of_replication = match () {
         () if any(&["binary logs", "master logs"]) => Some(BinlogStatement::Logs),
         () if any(&["binary log status", "master status"]) => Some(BinlogStatement::Status),
-        () if any(&["replicas", "slave hosts"]) => Some(BinlogStatement::Replicas),
         () => None,
     };
     let only_errors = r.rest.iter().take(5).any(|next| is_word(next, "errors"));

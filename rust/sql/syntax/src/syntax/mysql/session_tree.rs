@@ -114,6 +114,4 @@ pub enum BinlogStatement {
         /// The most events to show.
         limit: Option<u64>,
     },
-    /// `SHOW REPLICAS` or `SHOW SLAVE HOSTS`
-    Replicas,
 }

@@ -53,6 +53,7 @@ const KINDS: &[(&str, &[&str], Form)] = &[
     ("engine status", &["engine innodb status"], Form::Plain),
     ("plugins", &["plugins"], Form::Plain),
     ("replica status", &["replica status", "slave status"], Form::Plain),
+    ("replicas", &["replicas", "slave hosts"], Form::Plain),
     ("privileges", &["privileges"], Form::Plain),
     ("grants", &["grants"], Form::ForAccount),
     ("create user", &["create user"], Form::Account),

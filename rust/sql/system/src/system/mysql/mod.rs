@@ -6,12 +6,13 @@
 //! | `tables`, `constraints`, `grants`, `programs` | the rows about them |
 //! | `accounts`, `dumped_rules`, `dumps` | the accounts and constraints in a dump, and what a dump cannot carry |
 //! | `holders`, `privileges` | the accounts with all their grants, and the rows of `information_schema` about them |
-//! | `status`, `processes`, `server` | counters, connections, and the instance with its cluster |
+//! | `status`, `digests`, `processes`, `server` | counters, statements, connections, and the instance with its cluster |
 //! | `information_schema`, `grant_tables`, `performance_schema`, `show` | where the rows of each relation come from |
 //! | `relations` | all relations with their columns |
 
 mod accounts;
 mod constraints;
+mod digests;
 mod dumped_rules;
 mod dumps;
 mod grant_tables;

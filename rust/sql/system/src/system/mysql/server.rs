@@ -1,5 +1,7 @@
 //! The rows about the server's dialect and settings, and about the instances of its cluster.
 
+use std::collections::BTreeMap;
+
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_runtime::wall_us;
 use aurora_session::{Engine, Via, admin};
@@ -112,13 +114,45 @@ pub(super) fn instances(listing: &Listing<'_>) -> Result<Rows> {
     Ok(rows)
 }
 
+fn require_any(listing: &Listing<'_>, privileges: &[&str]) -> Result<()> {
+    let allows =
+        |name: &&str| (listing.objects).allows_at(listing.role(), &Default::default(), name);
+    if privileges.iter().any(allows) {
+        return Ok(());
+    }
+    let message = format!(
+        "Access denied; you need {} for this operation",
+        privileges.join(" or ")
+    );
+    Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1227))
+}
+
+/// The readers of this instance's binary log that have registered. Of two with one id, the later connection counts.
+pub(super) fn replicas(listing: &Listing<'_>) -> Result<Rows> {
+    require_any(listing, &["REPLICATION SLAVE"])?;
+    let (settings, instance) = (listing.settings, (listing.db, listing.host));
+    let collation = || Ok(listing.objects.collation_of(&settings.path.database));
+    let source = settings.mysql_value(
+        SystemVariable::named("server_id")?,
+        true,
+        instance,
+        &collation,
+    )?;
+    let (mut connections, source) = (settings.connections(), source.parse::<u32>().ok());
+    connections.sort_by_key(|activity| activity.connected_us);
+    let rows = connections.iter().filter_map(|activity| {
+        let of = activity.progress.lock().replica.clone()?;
+        Some((
+            of.server_id,
+            row![of.server_id, of.host, u32::from(of.port), source, of.uuid],
+        ))
+    });
+    Ok(BTreeMap::from_iter(rows).into_values().collect())
+}
+
 /// As in Aurora, a replica on the same storage has no row. Only a cluster that follows another would have one.
 pub(super) fn replica_status(listing: &Listing<'_>) -> Result<Rows> {
-    let allows = |name| (listing.objects).allows_at(listing.role(), &Default::default(), name);
-    if !allows("SUPER") && !allows("REPLICATION CLIENT") {
-        let message = "Access denied; you need SUPER or REPLICATION CLIENT for this operation";
-        return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1227));
-    }
+    require_any(listing, &["SUPER", "REPLICATION CLIENT"])?;
     if listing
         .db
         .step(Via(listing.host), Engine::is_read_only_cluster)

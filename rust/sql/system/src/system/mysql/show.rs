@@ -114,6 +114,7 @@ pub(super) const CONTENTS: &[Contents] = &[
     relation("show session status", "Variable_name Value", |l| status::variables(l, false, true)),
     relation("show global variables", "Variable_name Value", |l| server::variables(l, true)),
     relation("show session variables", "Variable_name Value", |l| server::variables(l, false)),
+    relation("show replicas", "Server_Id:int8 Host Port:int8 Source_Id:int8 Replica_UUID", server::replicas),
     relation("show replica status",
         "Replica_IO_State Source_Host Source_User Source_Port:int8 Connect_Retry:int8 Source_Log_File \
          Read_Source_Log_Pos:int8 Relay_Log_File Relay_Log_Pos:int8 Relay_Source_Log_File Replica_IO_Running \
