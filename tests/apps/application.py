@@ -21,6 +21,8 @@ class Application:
     migrate: str = ""
     # The server that it was written for: "postgres" or "mysql".
     server: str = "postgres"
+    # Whether it reads MySQL's binary log, which a cluster has only while its change log is on.
+    needs_change_log: bool = False
     # Another application's folder, whose files it also needs.
     files_of: str = ""
     # Packages with their versions, for each registry. A source package of PyPI is unpacked in `$APP_HOME/source`.

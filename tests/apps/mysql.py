@@ -17,7 +17,7 @@ def serving_reference(user: str) -> Iterator[str]:
     if not (servers.PROGRAMS / "mysqld").exists():
         raise UnavailableError(servers.NOT_INSTALLED)
     durable = {"innodb_flush_log_at_trx_commit": 1, "innodb_flush_method": "fsync"}
-    features = {"local_infile": "ON", "log_bin_trust_function_creators": 1}
+    features = {"local_infile": "ON", "performance_schema": "ON", "log_bin_trust_function_creators": 1}
     with servers.running_mysql(innodb_buffer_pool_size="128M", **durable, **features) as server:
         with server.connect() as connection:
             connection.query(f"CREATE USER {user} IDENTIFIED BY '{server.password}'")

@@ -23,6 +23,7 @@ from tests.apps.install import CACHE
 from tests.sql import postgres
 from tests.support import PATIENCE_S, eventually
 
+PROGRAM = [sys.executable, "-m", "aurora_engine"]
 SCRIPT_TIMEOUT_S = 1800
 LONG_MIGRATION_S = 3
 # Both servers get these names, so that an application prints the same on both.
@@ -89,7 +90,7 @@ def _serving(app: Application) -> Iterator[str]:
     url = f"postgresql://{USER}:unused@127.0.0.1:{port}/aurora"
     mysql_port = postgres.free_port() if app.server == "mysql" else None
     with tempfile.TemporaryDirectory(prefix="aurora-apps-") as directory, Path(directory, "log").open("w") as log:
-        command = [sys.executable, "-m", "aurora_engine", "serve", f"{directory}/data", f"--pg-port={port}", "--trust"]
+        command = [*PROGRAM, "serve", f"{directory}/data", f"--pg-port={port}", "--trust"]
         if mysql_port:
             command.append(f"--mysql-port={mysql_port}")
         process = subprocess.Popen(command, stdout=log, stderr=log)
@@ -97,6 +98,8 @@ def _serving(app: Application) -> Iterator[str]:
             eventually(lambda: process.poll() is not None or _is_ready(url))
             if process.poll() is not None:
                 raise RuntimeError(f"the server did not start:\n{Path(log.name).read_text()}")
+            if app.needs_change_log:
+                subprocess.run([*PROGRAM, "change-log", f"{directory}/data", "--on"], stdout=log, check=True)
             yield f"mysql://{USER}:unused@127.0.0.1:{mysql_port}/" if mysql_port else url
         finally:
             process.terminate()
