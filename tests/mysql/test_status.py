@@ -115,6 +115,7 @@ def test_the_global_counts_keep_those_of_ended_connections_and_dropped_tables(se
         assert {name: grown[name] for name in [*exact, "Connections"]} == exact | {"Connections": 1}
         assert min(grown["Bytes_received"], grown["Bytes_sent"]) > 50_000
         assert min(grown["Innodb_rows_read"], grown["Innodb_buffer_pool_read_requests"]) >= 2
+        assert grown["Innodb_log_write_requests"] >= grown["Innodb_log_writes"] > 0
         assert (after["Max_used_connections"], after["Threads_running"], after["Aborted_clients"]) == (2, 1, 0)
         assert after["Innodb_buffer_pool_pages_total"] >= after["Innodb_buffer_pool_pages_data"] > 0
         assert status(watcher, "SESSION")["Com_insert"] == 0

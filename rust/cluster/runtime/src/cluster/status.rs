@@ -277,6 +277,11 @@ impl Cluster {
         meter.within(period, meter.age())
     }
 
+    /// The volume's activity since the open.
+    pub fn activity_since_open(&self) -> Activity {
+        self.parts().volume.meter.since_open()
+    }
+
     /// The current status.
     pub fn status(&self) -> Status {
         let storage = &self.parts().storage;

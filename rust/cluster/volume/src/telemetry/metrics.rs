@@ -129,6 +129,11 @@ impl Meter {
         }
     }
 
+    /// Returns all activity since the volume was opened.
+    pub fn since_open(&self) -> Activity {
+        self.total(&self.counts(), self.age())
+    }
+
     /// Samples the totals if a sample is due. `age` is the time since the open.
     pub fn sample(&self, age: Duration) {
         let mut counts = self.counts();

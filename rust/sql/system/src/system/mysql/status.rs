@@ -123,6 +123,15 @@ fn global_counts(listing: &Listing<'_>) -> Result<Counts> {
         ("Innodb_redo_log_flushed_to_disk_lsn", engine.readable().0),
         ("Innodb_redo_log_checkpoint_lsn", engine.readable().0),
     ]);
+    // Only the process that owns the cluster sends redo.
+    let sent = match cluster.member() {
+        Some(member) => member.own_cluster().map(|own| own.activity_since_open()),
+        None => Some(cluster.local().or_sql()?.activity_since_open()),
+    };
+    if let Some(sent) = sent {
+        counts.insert("Innodb_log_write_requests", sent.records);
+        counts.insert("Innodb_log_writes", sent.writes);
+    }
     add_rows(&mut counts, listing);
     counts.extend(settings.server().map(|of| of.status()).unwrap_or_default());
     Ok(counts)
