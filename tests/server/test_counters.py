@@ -75,6 +75,18 @@ def test_temporary_files_are_counted(connection):
     assert of_database(connection, "temp_files > 0, temp_bytes > 1000000") == (True, True)
 
 
+def test_a_temporary_file_is_listed_while_its_statement_runs(connection):
+    listed = "SELECT count(*) > 0, coalesce(sum(size), 0) > 1000000 FROM pg_ls_tmpdir()"
+    connection.execute("SET aurora_query_memory = '1MB'")
+    with connection.transaction():
+        connection.execute(
+            "DECLARE c CURSOR FOR SELECT repeat(md5(n::text), 30) FROM generate_series(1, 9000) n ORDER BY 1"
+        )
+        connection.execute("FETCH c")
+        assert connection.execute(listed).fetchall() == [(True, True)]
+    assert connection.execute(listed).fetchall() == [(False, False)]
+
+
 def test_the_rows_of_a_dropped_table_stay_counted(connection):
     connection.execute(
         "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2); UPDATE t SET id = 3 WHERE id = 1"

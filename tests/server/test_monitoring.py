@@ -42,7 +42,8 @@ def test_a_blocked_statement_leads_to_its_blocker(tmp_path, options):
                 assert waits(observer, pids[1], "Client", "ClientRead", [])
                 assert observer.execute(PAIRS).fetchall() == [pids]
                 assert eventually(lambda: observer.execute(STARTED).fetchall() == [(True,)])
-        assert eventually(lambda: observer.execute("table pg_locks").fetchall() == [])
+        left = "select relation::regclass::text from pg_locks"
+        assert eventually(lambda: observer.execute(left).fetchall() == [("pg_locks",)])
 
 
 def test_a_blocker_in_another_process_has_no_pid(tmp_path):

@@ -44,7 +44,7 @@ REFUSED = [
     "CREATE TYPE u AS (r regclass)",
     "COPY t TO STDOUT",
     "SELECT pg_switch_wal()",
-    "SELECT * FROM pg_ls_waldir()",
+    "SELECT * FROM pg_ls_dir('.')",
     "SELECT xpath('/a', '<a/>')",
     "CREATE TABLE endless AS SELECT interval 'infinity'",
     "SELECT icu_unicode_version()",

@@ -5,7 +5,7 @@ use aurora_sql_syntax::{Privileges, Securable};
 use super::names::ADMIN;
 use super::role::{Membership, Role};
 
-const MONITOR: u32 = 3373;
+pub const MONITOR: u32 = 3373;
 pub const READ_ALL_SETTINGS: u32 = 3374;
 pub const READ_ALL_STATS: u32 = 3375;
 /// It adds nothing, because it is for extensions that do not exist here.

@@ -360,6 +360,7 @@ pub struct Activities {
     pub claims: Arc<Claims>,
     pub counters: Counters,
     pub statements: StatementStats,
+    pub temp_files: super::TempFiles,
     pub started_us: i64,
     /// The absolute path of the cluster's directory, if it has one.
     pub data_directory: OnceLock<String>,
@@ -373,6 +374,7 @@ impl Activities {
             claims,
             counters: Counters::default(),
             statements: StatementStats::default(),
+            temp_files: super::TempFiles::default(),
             started_us: wall_us(),
             data_directory: OnceLock::new(),
         }

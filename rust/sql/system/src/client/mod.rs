@@ -6,6 +6,7 @@
 //! | `activity` | what each connection is doing, and signals to it |
 //! | `counters` | the scans and writes of each table |
 //! | `statement_stats` | the calls, times and rows of each kind of statement |
+//! | `temp_files` | the temporary files of running statements |
 //! | `claims` | finds deadlocks among advisory locks |
 //! | `advisory` | advisory locks |
 //! | `outbox` | notifications that wait for their commit |
@@ -20,6 +21,7 @@ mod exports;
 mod mysql;
 mod outbox;
 mod statement_stats;
+mod temp_files;
 mod usage;
 
 use std::any::Any;
@@ -50,6 +52,7 @@ pub use statement_stats::{
     Entry, FinishedStatement, Sample, StatementKey, count_statements_of_thread,
 };
 pub(crate) use statement_stats::{Figures, StatementStats, Times};
+pub use temp_files::{ListedFile, TempFiles};
 pub(crate) use usage::command_names;
 pub use usage::{ServerView, Usage};
 

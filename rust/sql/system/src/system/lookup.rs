@@ -25,7 +25,7 @@ pub enum KeyKind {
 
 /// The relations that grow with the number of tables: their rows for each table, their own keys and their referring ones.
 const GROWING: [(&str, f64, &str, &str); 32] = [
-    ("pg_class", 4.0, "oid relname", ""),
+    ("pg_class", 4.0, "oid relname", "reltype"),
     ("pg_attribute", 16.0, "attrelid", ""),
     ("pg_attrdef", 2.0, "oid adrelid", ""),
     ("pg_rewrite", 1.0, "oid ev_class", ""),

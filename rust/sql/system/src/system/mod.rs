@@ -77,7 +77,7 @@ pub use kept::Kept;
 pub use keywords::keyword_rows;
 pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};
 pub use monitoring::{Locks, RESET_TARGETS, table_usage};
-pub use oids::DEFAULT_TABLESPACE;
+pub use oids::{DEFAULT_TABLESPACE, GLOBAL_TABLESPACE};
 pub use operators::OPERATORS;
 pub use procedures::{Defined, Procedure, procedures};
 pub use row_types::find_types;

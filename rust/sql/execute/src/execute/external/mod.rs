@@ -9,6 +9,7 @@
 //! | `properties` | the properties of relations, indexes and types |
 //! | `input` | whether a text is a value of a type |
 //! | `monitoring` | locks, counters, replicas and addresses |
+//! | `directories` | temporary files, and the directories that are always empty |
 //! | `statistics` | single values about tables, databases and connections |
 //! | `views` | the functions behind the catalog's views |
 //! | `relations` | the rows of the catalog's relations |
@@ -33,6 +34,7 @@ mod addresses;
 mod call;
 mod cluster;
 mod cursors;
+mod directories;
 mod input;
 mod introspection;
 mod monitoring;
@@ -94,10 +96,11 @@ const SCALARS: [&[(&str, Scalar)]; 23] = [
     monitoring::FUNCTIONS,
     topology::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 15] = [
+const SETS: [&[(&str, Set)]; 16] = [
     input::SETS,
     access::SETS,
     statistics::SETS,
+    directories::SETS,
     addresses::SETS,
     named_addresses::SETS,
     topology::SETS,

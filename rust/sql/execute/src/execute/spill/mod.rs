@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_runtime::{TempBlock, TempFile, TempFileError, TempLocation};
 use aurora_session::{Database, Transaction};
-use aurora_sql_system::client::Event;
+use aurora_sql_system::client::{Event, ListedFile};
 
 pub(super) use blocks::{Block, EncodedRows};
 pub(super) use key_file::{KeyFile, KeyFileWriter};
@@ -47,6 +47,7 @@ fn block_bytes(run: &Run) -> usize {
 pub(super) struct SpillFile<'p> {
     run: &'p Run,
     temp: TempFile,
+    listed: Option<Arc<ListedFile>>,
 }
 
 impl<'p> SpillFile<'p> {
@@ -54,7 +55,9 @@ impl<'p> SpillFile<'p> {
         let temp = TempFile::new(&location_for(run.txn.as_deref().map(Transaction::database)))
             .map_err(failed)?;
         run.settings.count_in_database(Event::TempFile);
-        Ok(Arc::new(SpillFile { run, temp }))
+        let pid = run.settings.activity().map_or(0, |of| of.id);
+        let listed = (run.settings.activities.as_ref()).map(|all| all.temp_files.add(pid));
+        Ok(Arc::new(SpillFile { run, temp, listed }))
     }
 
     fn read(&self, block: TempBlock, bytes: &mut Vec<u8>) -> Result<()> {
@@ -67,6 +70,9 @@ impl<'p> SpillFile<'p> {
         let spilled = &self.run.usage.spilled_bytes;
         spilled.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         (self.run.settings).add_to_database(&[(Event::TempByte, bytes.len() as u64)]);
+        if let Some(listed) = &self.listed {
+            listed.add_bytes(bytes.len() as u64);
+        }
         self.temp.append(bytes).map_err(failed)
     }
 }

@@ -13,10 +13,12 @@ use crate::client::lock_key;
 use crate::system::directory::{Directory, FIRST_VIEW};
 use crate::system::rows::{Declaration, Rows, relation, row};
 
+const PG_LOCKS: u32 = FIRST_VIEW + 100;
+
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
     // The executor has the rows.
-    relation(FIRST_VIEW + 100, "pg_locks",
+    relation(PG_LOCKS, "pg_locks",
         "locktype:text database:oid relation:oid page:int4 tuple:int2 virtualxid:text transactionid:xid classid:oid \
          objid:oid objsubid:int2 virtualtransaction:text pid:int4 mode:text granted:bool fastpath:bool \
          waitstart:timestamptz",
@@ -77,11 +79,10 @@ impl Locks {
             .filter_map(|of| Some((of.id, of.waits.lock_wait_us()?)))
             .collect();
         let owner = |txn: TxnId, is_granted: bool| {
-            let name = format!("{}/{}", txn.follower(), txn.0 as u32);
             let pid = self.connections.get(&txn);
             let start = pid.filter(|_| !is_granted).and_then(|pid| starts.get(pid));
             row![
-                name,
+                virtual_id(txn),
                 pid,
                 is_granted,
                 false,
@@ -118,8 +119,22 @@ impl Locks {
             .concat()
         };
         rows.extend(writers.into_iter().map(own));
+        rows.push(self.readers_own_lock(d));
         rows
     }
+
+    /// In PostgreSQL the statement that reads `pg_locks` finds its own lock on that, so tools take no rows for a failure.
+    #[rustfmt::skip]
+    fn readers_own_lock(&self, d: &Directory) -> Vec<Datum> {
+        let pid = d.settings.activity().map(|of| &of.id);
+        let txn = self.connections.iter().find(|of| Some(of.1) == pid);
+        let name = virtual_id(txn.map_or(TxnId(0), |of| *of.0));
+        row!["relation", d.database_oid(d.database()), PG_LOCKS, (), (), (), (), "AccessShareLock", name, pid, true, false, ()]
+    }
+}
+
+fn virtual_id(txn: TxnId) -> String {
+    format!("{}/{}", txn.follower(), txn.0 as u32)
 }
 
 /// The first blocker, unless that may only have read.
