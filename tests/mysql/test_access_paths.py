@@ -1,6 +1,7 @@
 """Keys on text that ignores case, and on prefixes, change no answer."""
 
 import contextlib
+import json
 from collections.abc import Iterator
 
 import pytest
@@ -11,6 +12,7 @@ from tests.mysql.test_generated import asking
 from tests.sql import access_generator
 from tests.sql.generator import Statement
 from tests.sql.language import test_generated
+from tests.sql.planning.test_access_paths import rows_read
 from tests.support import count
 
 COLLATIONS = ["0900_ai_ci", "unicode_520_ci", "0900_bin", "general_ci", "bin", "0900_as_cs"]
@@ -93,7 +95,7 @@ def test_an_equality_in_a_collation_needs_only_the_index(served):
         connection.query("SET aurora_access_paths = 'force'")
         connection.query("CREATE TABLE t (id int PRIMARY KEY, status varchar(9), day int, KEY (status, day))")
         connection.query("INSERT INTO t VALUES (1, 'open', 3), (2, 'Open', 1), (3, 'opened', 1), (4, 'open', 2)")
-        assert "Index Only Scan" in str(servers.ask(connection, f"EXPLAIN {query}"))
+        assert "Index Only Scan" in str(servers.ask(connection, f"EXPLAIN FORMAT=TREE {query}"))
         assert servers.ask(connection, query) == [(2,), (1,)]
         assert servers.ask(connection, "SELECT id FROM t WHERE status = 'open' AND status = 'opened'") == []
         assert servers.ask(connection, "SELECT status FROM t WHERE status = 'open' AND day = 1") == [("Open",)]
@@ -110,7 +112,9 @@ def test_a_join_looks_a_decimal_up_in_an_auto_increment_key(served):
         connection.query("CREATE TABLE child (id int PRIMARY KEY, wide bigint unsigned, exact decimal(3, 1))")
         connection.query("INSERT INTO child VALUES (1, 7, 7), (2, 18446744073709551615, 7.5)")
         for column in ("wide", "exact"):
-            assert "Key Lookup on parent" in str(servers.ask(connection, "EXPLAIN " + query.format(column, 1)))
+            assert "Key Lookup on parent" in str(
+                servers.ask(connection, "EXPLAIN FORMAT=TREE " + query.format(column, 1))
+            )
             assert [servers.ask(connection, query.format(column, key)) for key in (1, 2)] == [[(7,)], []]
 
 
@@ -121,12 +125,12 @@ def test_distinct_texts_are_sorted_after_their_duplicates_are_gone(served):
         connection.query("INSERT INTO t VALUES (1, 'b'), (2, 'Á'), (3, 'B'), (4, NULL), (5, 'a'), (6, 'c'), (7, NULL)")
         assert servers.ask(connection, query) == [("c",), ("b",), ("Á",), (None,)]
         assert servers.ask(connection, f"{query} LIMIT 1, 2") == [("b",), ("Á",)]
-        plan = str(servers.ask(connection, f"EXPLAIN {query}"))
+        plan = str(servers.ask(connection, f"EXPLAIN FORMAT=TREE {query}"))
         assert plan.index("Sort") < plan.index("Unique")
         assert plan.count("collation_key") == 1
         connection.query("CREATE INDEX by_name ON t (name)")
         connection.query("SET aurora_access_paths = 'force'")
-        assert "Sort" not in str(servers.ask(connection, f"EXPLAIN {query} LIMIT 2"))
+        assert "Sort" not in str(servers.ask(connection, f"EXPLAIN FORMAT=TREE {query} LIMIT 2"))
 
 
 @pytest.mark.parametrize("direction", ["ASC", "DESC"])
@@ -138,3 +142,65 @@ def test_a_range_of_an_unsigned_key_has_exact_ends(served, direction):
         for low, high in [(-1, 0), (0, 128), (127, 255), (254, 256), (255, 2**40), (-(2**40), 2**40)]:
             found = servers.ask(connection, f"SELECT copy FROM t WHERE id > {low} AND id <= {high} ORDER BY copy")
             assert found == [(n,) for n in numbers if low < n <= high]
+
+
+@pytest.fixture(scope="module")
+def shop() -> Iterator[au.SqlSession]:
+    with au.open(memory=True) as db, db.sql_session(dialect="mysql") as session:
+        session.sql("CREATE TABLE buyer (id int PRIMARY KEY, mail varchar(20) NOT NULL UNIQUE, age int, KEY (age))")
+        session.sql("CREATE TABLE line (sale bigint, place smallint, buyer int, PRIMARY KEY (sale, place))")
+        db.sql("INSERT INTO buyer SELECT n, 'm' || n, n % 90 FROM generate_series(1, 3000) n")
+        db.sql("INSERT INTO line SELECT n / 2, n % 2, n % 3000 + 1 FROM generate_series(2, 6001) n")
+        yield session
+
+
+def explained(session: au.SqlSession, statement: str, columns: str) -> list[tuple]:
+    result = session.sql(f"EXPLAIN {statement}")
+    return [tuple(row[result.columns.index(name)] for name in columns.split()) for row in result.to_list()]
+
+
+CHUNK = "(sale > 1000 OR sale = 1000 AND place >= 1) AND (sale < 1100 OR sale = 1100 AND place <= 0)"
+
+
+@pytest.mark.parametrize(
+    ("statement", "expected"),
+    [
+        ("SELECT * FROM line", ("ALL", None, None)),
+        ("SELECT * FROM line WHERE sale = 5", ("ref", "PRIMARY", "8")),
+        ("SELECT * FROM line WHERE sale = 5 AND place >= 1", ("range", "PRIMARY", "10")),
+        ("SELECT * FROM line ORDER BY sale, place LIMIT 9, 1", ("index", "PRIMARY", "10")),
+        ("SELECT * FROM buyer WHERE mail = 'M7'", ("const", "mail", "82")),
+        ("SELECT * FROM buyer WHERE age = 7", ("ref", "age", "5")),
+        ("SELECT * FROM buyer WHERE age >= 0", ("ALL", None, None)),
+        ("SELECT * FROM buyer FORCE INDEX (AGE) WHERE age >= 0", ("range", "age", "5")),
+        ("SELECT * FROM buyer b FORCE KEY (mail) WHERE mail >= 'm' AND age = 7", ("range", "mail", "82")),
+        ("SELECT * FROM buyer FORCE INDEX (mail) WHERE id + 1 = 7", ("ALL", None, None)),
+        ("UPDATE buyer FORCE INDEX (age) SET mail = id WHERE age >= 0", ("range", "age", "5")),
+        (f"SELECT * FROM line FORCE INDEX (PRIMARY) WHERE {CHUNK} LOCK IN SHARE MODE", ("range", "PRIMARY", "10")),
+    ],
+)
+def test_explain_names_the_key_and_its_searched_bytes(shop, statement, expected):
+    assert explained(shop, statement, "type key key_len") == [expected]
+
+
+def test_explain_has_a_row_for_each_table_of_each_query_block(shop):
+    joined = "SELECT * FROM line l JOIN buyer b ON b.id = l.buyer WHERE sale = 5"
+    assert explained(shop, joined, "table type ref") == [("l", "ref", "const"), ("b", "eq_ref", "aurora.l.buyer")]
+    nested = "SELECT (SELECT max(place) FROM line WHERE sale = b.id) FROM buyer b UNION ALL SELECT age FROM buyer"
+    blocks = [("PRIMARY", "b"), ("UNION", "buyer"), ("DEPENDENT SUBQUERY", "line")]
+    assert explained(shop, nested, "select_type table") == blocks
+    copy = "REPLACE INTO line SELECT id, 0, id FROM buyer"
+    assert explained(shop, copy, "select_type table") == [("REPLACE", "line"), ("SIMPLE", "buyer")]
+    [(rows, percent, notes)] = explained(
+        shop, "SELECT * FROM line WHERE buyer < 1500 ORDER BY buyer", "rows filtered Extra"
+    )
+    assert (rows, percent) == pytest.approx((6000, 50), rel=0.2)
+    assert notes == "Using where; Using filesort"
+
+
+@pytest.mark.parametrize("hint", ["", "FORCE INDEX (PRIMARY)"])
+def test_a_chunk_of_a_composite_key_is_read_between_both_its_ends(shop, hint):
+    query = f"SELECT sale, place FROM line {hint} WHERE {CHUNK}"
+    assert sorted(shop.sql(query).to_list()) == [(n // 2, n % 2) for n in range(2001, 2201)]
+    [[plan]] = shop.sql(f"EXPLAIN ANALYZE FORMAT=JSON {query}").to_text()
+    assert rows_read(json.loads(plan)[0]["Plan"]) <= 202

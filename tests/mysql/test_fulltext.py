@@ -45,7 +45,7 @@ def test_a_search_uses_the_index(connection, comparison):
     ask(connection, "SET @text = 'title77'")
     query = f"SELECT id FROM notes WHERE MATCH (body, title) AGAINST (@text) {comparison}"
     assert list(ask(connection, query)) == [(77,)]
-    assert "using words" in str(ask(connection, f"EXPLAIN {query}"))
+    assert "using words" in str(ask(connection, f"EXPLAIN FORMAT=TREE {query}"))
 
 
 def test_an_uncommitted_document_is_not_found(connection):

@@ -82,7 +82,7 @@ def test_a_table_of_the_other_dialect_keeps_its_types_and_its_order(db):
     ],
 )
 def test_conditions_use_keys_and_indexes(indexed, statement, params, method):
-    plan = "\n".join(line for (line,) in rows(indexed, f"EXPLAIN {statement}", *params))
+    plan = "\n".join(line for (line,) in rows(indexed, f"EXPLAIN FORMAT=TREE {statement}", *params))
     assert re.search(method, plan), plan
     assert "Seq Scan" not in plan
 

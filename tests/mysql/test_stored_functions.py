@@ -48,7 +48,9 @@ def test_a_stored_table_computes_what_it_holds(tmp_path, release, computed):
         assert session.sql(values).to_list() == [computed]
         search = "select id from t where lower(name) = 'josé' order by id"
         assert session.sql(search).to_list() == [(2,), (3,)]
-        assert "by_name" in str(session.sql("explain select name from t where lower(name) = 'josé'").to_list())
+        assert "by_name" in str(
+            session.sql("explain format=tree select name from t where lower(name) = 'josé'").to_list()
+        )
         assert session.sql("select count(*) from t where upper(town) collate utf8mb4_bin = 'İZMİR'").to_list() == [(2,)]
     with au.verify(path, progress=False) as report:
         assert report.ok, report

@@ -72,9 +72,9 @@ def test_queries_use_an_index_unless_it_is_invisible(served):
         )
         connection.cursor().executemany("INSERT INTO t VALUES (%s, %s, %s, %s)", [[n] * 4 for n in range(2000)])
         for name, condition in conditions.items():
-            assert name in str(ask(connection, f"EXPLAIN SELECT * FROM t WHERE {condition}"))
+            assert name in str(ask(connection, f"EXPLAIN FORMAT=TREE SELECT * FROM t WHERE {condition}"))
             ask(connection, f"ALTER TABLE t ALTER INDEX {name} INVISIBLE")
-            assert name not in str(ask(connection, f"EXPLAIN SELECT * FROM t WHERE {condition}"))
+            assert name not in str(ask(connection, f"EXPLAIN FORMAT=TREE SELECT * FROM t WHERE {condition}"))
 
 
 def test_every_interface_computes_a_default(served):

@@ -85,7 +85,7 @@ pub use change::triggers::{
 pub use change::write::{stored_value, with_row_if_readable};
 pub use change::writer_context::writing_in;
 pub(crate) use change::writer_context::{lenient_context, writer_context};
-pub use explain::{Explain, ExplainFormat, Explained, RowFormat};
+pub use explain::{Explain, ExplainFormat, Explained, RowFormat, table_columns};
 pub(crate) use expression::invocation::trigger_depth;
 pub use expression::invocation::{
     Invocation, Returned, RoutineRunner, Series, SetRows, TriggerData, Unread, check_routine_depth,
@@ -342,6 +342,15 @@ pub fn explain(
         state.enter(host, |env, _| {
             explain::statement(env, explained, ran, serialized)
         })
+    })
+}
+
+/// The values that EXPLAIN gives for [`table_columns`].
+pub fn explain_as_table(inputs: Inputs, host: &dyn Host) -> Result<Vec<Datum>> {
+    let run = Run::new(inputs);
+    State::new(&run).enter(host, |env, _| {
+        env.check_privileges()?;
+        explain::table_values(&env.run.statement)
     })
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use aurora_datum::EnumType;
 use aurora_engine::{Index, Table};
 use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::mysql::{PRIMARY, member_name};
 
 use crate::plan::{Comparison, Expr, Nearest, Probes};
 
@@ -149,6 +150,19 @@ impl Search {
         self.index
             .as_ref()
             .map_or(table.table(), |index| &index.tree)
+    }
+
+    /// The most parts of the key that one of its ranges restricts.
+    pub fn depth(&self) -> usize {
+        self.ranges.iter().map(Range::depth).max().unwrap_or(0)
+    }
+
+    /// The name of its key in MySQL's dialect.
+    pub fn mysql_name(&self, table: &SqlTable) -> String {
+        match &self.index {
+            Some(index) => member_name(table.table(), index.name()),
+            None => PRIMARY.to_owned(),
+        }
     }
 }
 

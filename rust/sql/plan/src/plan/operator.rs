@@ -131,7 +131,11 @@ pub struct Scan {
     pub conditions: Vec<Expr>,
     /// For a partition: a condition without columns. A run in which it does not hold has no rows.
     pub gate: Option<Expr>,
+    /// The names in MySQL's `FORCE INDEX`.
+    pub forced_indexes: Vec<String>,
     pub access: Access,
+    /// The expected number of rows that `access` covers, or 0 if that has not been estimated.
+    pub rows_read: f64,
     /// The rows that it is expected to read before a limit ends it. A scan in batches would then waste work.
     pub reads_first: Option<usize>,
     /// The expected number of rows that pass, in one run.

@@ -136,6 +136,46 @@ pub(super) fn implied_lists(condition: &Expr) -> Vec<Expr> {
         .collect()
 }
 
+/// Adds the bounds that several ORs imply. The ranges of a key come from only one OR, so a stretch of a composite key that
+/// is written with one for each end would otherwise be read from the key's start.
+pub(super) fn add_implied_bounds(conditions: &mut Vec<Expr>) {
+    let is_choice = |of: &&Expr| matches!(of.kind, ExprKind::Or(_));
+    if conditions.iter().filter(is_choice).count() < 2 {
+        return;
+    }
+    for bound in Vec::from_iter(conditions.iter().filter_map(implied_bound)) {
+        if !conditions.contains(&bound) {
+            conditions.push(bound);
+        }
+    }
+}
+
+/// `a > 1 OR a = 1 AND b > 2` implies `a >= 1`.
+fn implied_bound(condition: &Expr) -> Option<Expr> {
+    let ExprKind::Or(branches) = &condition.kind else {
+        return None;
+    };
+    let (strict, field, value) = branches.iter().find_map(|branch| match &branch.kind {
+        ExprKind::Compare(strict @ (Comparison::Gt | Comparison::Lt), field, value) => {
+            Some((*strict, field, value))
+        }
+        _ => None,
+    })?;
+    let loose = match strict {
+        Comparison::Gt => Comparison::Ge,
+        _ => Comparison::Le,
+    };
+    let implies = |part: &Expr| {
+        matches!(&part.kind, ExprKind::Compare(own, left, right)
+            if [strict, loose, Comparison::Eq].contains(own) && left == field && right == value)
+    };
+    let holds = field.collated().unwrap_or(field).as_slot().is_some()
+        && value.is_standalone()
+        && !can_fail(value.collated().unwrap_or(value))
+        && (branches.iter()).all(|branch| split_all(vec![branch.clone()]).iter().any(implies));
+    holds.then(|| Expr::compare(loose, (**field).clone(), (**value).clone()))
+}
+
 /// Whether it is a scalar that is safe to compute without the conditions that precede it.
 fn is_plain(expr: &Expr) -> bool {
     match &expr.kind {

@@ -28,14 +28,12 @@ pub(super) fn explained(
     else {
         return Ok(None);
     };
-    let is_json = dialect == Dialect::MySql
-        && format
-            .as_ref()
-            .is_some_and(|of| of.to_string() == "FORMAT JSON");
+    let is_mysql = dialect == Dialect::MySql;
+    let is_json = (format.iter()).any(|of| of.to_string() == "FORMAT JSON");
     refuse(&[
         (*describe_alias != ast::DescribeAlias::Explain, "DESCRIBE"),
         (
-            *query_plan || *estimate || format.is_some() && !is_json,
+            *query_plan || *estimate || format.is_some() && !is_mysql,
             "this form of EXPLAIN",
         ),
     ])?;
@@ -48,6 +46,7 @@ pub(super) fn explained(
         } else {
             ExplainFormat::Text
         },
+        is_table: is_mysql && format.is_none() && !*analyze,
         ..Explain::default()
     };
     let (mut timing, mut summary, mut wal) = (None, None, false);
@@ -144,11 +143,11 @@ pub(super) fn options_of(tree: &TableStatement) -> Result<Option<Explain>> {
     Ok(explained(explain, Dialect::Postgres)?.map(|(_, options)| options))
 }
 
-/// The only column of the result.
+/// The only column of a result that is not MySQL's table.
 pub(super) fn column(options: Explain, dialect: Dialect) -> OutputColumn {
     match (options.format == ExplainFormat::Json, dialect) {
-        (false, _) => OutputColumn::text("QUERY PLAN"),
-        (true, Dialect::MySql) => OutputColumn::text("EXPLAIN"),
+        (_, Dialect::MySql) => OutputColumn::text("EXPLAIN"),
+        (false, Dialect::Postgres) => OutputColumn::text("QUERY PLAN"),
         (true, Dialect::Postgres) => OutputColumn {
             ty: Type::Json,
             ..OutputColumn::text("QUERY PLAN")

@@ -187,6 +187,7 @@ impl Prepared {
     /// The columns of its result.
     pub fn columns(&self) -> Option<Vec<OutputColumn>> {
         match self.explain.as_deref() {
+            Some((of, _)) if of.options.is_table => Some(aurora_sql_execute::table_columns()),
             Some((_, column)) => Some(vec![column.clone()]),
             None => (self.statement.procedure.as_ref())
                 .map_or(&self.statement.columns, |procedure| &procedure.columns)

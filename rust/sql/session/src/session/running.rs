@@ -401,6 +401,11 @@ impl SqlDatabase {
             analyze: options.analyze,
             is_timed: options.timing,
         };
+        if options.is_table {
+            let values = aurora_sql_execute::explain_as_table(inputs, host)?;
+            let columns = aurora_sql_execute::table_columns();
+            return Ok(Outcome::listing("EXPLAIN", columns, values));
+        }
         if let Some((explained, column)) = prepared.explain.as_deref() {
             let rows = aurora_sql_execute::explain(inputs, explained, host, None)?;
             return Ok(super::explain::outcome(column.clone(), rows));

@@ -373,9 +373,13 @@ impl Binder<'_> {
                 let source = self.named_source(name, alias.as_ref())?;
                 self.sampled(source, sample)
             }
-            TableFactor::Table { .. } => {
+            TableFactor::Table {
+                index_directives, ..
+            } => {
                 let (name, alias) = plain_table(factor)?;
-                self.named_source(name, alias)
+                let mut source = self.named_source(name, alias)?;
+                mysql::force_indexes(&mut source.plan, index_directives);
+                Ok(source)
             }
             TableFactor::Derived {
                 lateral,
@@ -592,7 +596,7 @@ fn check_size(scope: &Scope) -> Result<()> {
     }
 }
 
-/// The name and alias of a table that has no other clause. The caller looks at ONLY.
+/// The name and alias of a table that has no other clause. The caller looks at ONLY and at index hints.
 pub(super) fn plain_table(
     factor: &TableFactor,
 ) -> Result<(&ast::ObjectName, Option<&ast::TableAlias>)> {
@@ -602,16 +606,14 @@ pub(super) fn plain_table(
             alias,
             with_hints,
             partitions,
-            index_directives,
+            index_directives: _,
             inheritance: _,
             args: None,
             version: None,
             with_ordinality: false,
             json_path: None,
             sample: None,
-        } if with_hints.is_empty() && partitions.is_empty() && index_directives.is_empty() => {
-            Ok((name, alias.as_ref()))
-        }
+        } if with_hints.is_empty() && partitions.is_empty() => Ok((name, alias.as_ref())),
         _ => unsupported("this clause after a table's name"),
     }
 }

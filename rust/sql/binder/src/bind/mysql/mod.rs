@@ -16,6 +16,7 @@
 //! | `names`, `virtual_columns`, `expr` | columns, literals, and the dispatch over the syntax |
 //! | `modes` | what the SQL modes change in an expression |
 //! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
+//! | `index_hints` | `FORCE INDEX` |
 //! | `store`, `change`, `insert` | data changes |
 //! | `late`, `in_step` | the expressions of a change that must see its earlier rows |
 //! | `json_table`, `partitions` | the items of `FROM` that only MySQL has |
@@ -36,6 +37,7 @@ mod fulltext;
 mod function;
 mod group;
 mod in_step;
+mod index_hints;
 mod insert;
 mod json_table;
 mod json_value;
@@ -63,6 +65,7 @@ pub(super) use convert::converted_to;
 pub(super) use digits::materialized;
 pub(super) use fulltext::relevance_order;
 pub(super) use group::determined_by;
+pub(super) use index_hints::force_indexes;
 pub(super) use names::{Names, named};
 pub(super) use programs::MySqlValue;
 pub(super) use query::{check_derived, check_distinct_order, count_found_rows};

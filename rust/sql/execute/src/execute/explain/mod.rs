@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `scan`, `operators`, `change`, `identity` | what each operator does |
 //! | `report`, `document` | the described plan, as text and as JSON, YAML or XML |
+//! | `table` | the plan as MySQL's table |
 //! | `serialize` | the cost of sending the rows |
 
 mod change;
@@ -13,6 +14,7 @@ mod operators;
 mod report;
 mod scan;
 mod serialize;
+mod table;
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -29,6 +31,8 @@ use super::work::{Cost, Counts};
 use report::{Actual, Entry, Report, Subplan};
 pub use serialize::RowFormat;
 pub(super) use serialize::Serialized;
+pub use table::table_columns;
+pub(super) use table::table_values;
 
 /// The options of `EXPLAIN`.
 #[derive(Clone, Copy, Default)]
@@ -51,6 +55,8 @@ pub struct Explain {
     pub is_generic: bool,
     pub serialize: Option<RowFormat>,
     pub format: ExplainFormat,
+    /// Whether the result is MySQL's table, for which no other option counts.
+    pub is_table: bool,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]

@@ -12,10 +12,12 @@ use aurora_sql_plan::{
 };
 
 use crate::optimize::Optimizer;
+use crate::optimize::conditions::add_implied_bounds;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimates::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
 use crate::optimize::inverted::{PUSHED_RECHECK_COST, RECHECK_COST, SearchSize};
 use crate::optimize::scans::facts::{Choice, Fact, Facts, is_own, settled_columns};
+use crate::optimize::scans::forced::keep_forced;
 use crate::optimize::scans::nearest::wanted_distance;
 use crate::optimize::scans::partial::{PROVEN_BRANCHES_MAX, implied_by};
 use crate::optimize::scans::paths::{Found, Order, Path, key_columns};
@@ -158,6 +160,7 @@ impl Optimizer<'_> {
         mut conditions: Vec<Expr>,
         goal: &Goal,
     ) -> Result<Estimate> {
+        add_implied_bounds(&mut conditions);
         // A subquery costs more than the other conditions, which may spare it.
         conditions.sort_by_key(Expr::has_subquery);
         scan.conditions = conditions;
@@ -186,6 +189,7 @@ impl Optimizer<'_> {
         self.is_simple = false;
         let informed = self.choose_access(&mut sampled, goal);
         self.is_simple = true;
+        scan.rows_read = sampled.rows_read;
         Ok(Estimate {
             rows: informed?.rows,
             ..estimate
@@ -288,6 +292,7 @@ impl Optimizer<'_> {
                 && table_rows > SMALL_TABLE_ROWS
                 && !self.filters_in_storage(scan),
         };
+        keep_forced(scan, &mut candidates);
         let mut best: Option<(f64, Estimate, usize, bool)> = None;
         for (position, candidate) in candidates.iter().enumerate() {
             for in_batches in [false, true] {
@@ -303,6 +308,7 @@ impl Optimizer<'_> {
         let Some((_, estimate, position, in_batches)) = best else {
             return self.whole_scan(scan);
         };
+        scan.rows_read = candidates[position].rows;
         if in_batches
             && candidates[position].rows >= table_rows
             && let Some(range) = candidates.iter().find(|of| has_late_bound(&of.access))
@@ -345,6 +351,7 @@ impl Optimizer<'_> {
         if !self.is_simple {
             self.table_rows(scan)?;
         }
+        scan.rows_read = 1.0;
         let order = path.order(scan, &facts.certain, &goal.order, 0);
         let cost = SEEK_COST + path.index.as_ref().map_or(1.0, |_| INDEX_ROW_COST);
         let access = access_of(scan, facts, vec![(path, vec![found])]);

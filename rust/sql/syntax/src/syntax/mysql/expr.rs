@@ -47,7 +47,7 @@ macro_rules! answer {
 impl Dialect for MySql {
     answer! {
         true: supports_singular_value_keyword supports_limit_comma supports_insert_set supports_update_order_by
-        supports_cross_join_constraint supports_table_partitions supports_group_by_with_modifier supports_left_associative_joins_without_parens
+        supports_cross_join_constraint supports_table_partitions supports_table_hints supports_group_by_with_modifier supports_left_associative_joins_without_parens
     }
 
     fn dialect(&self) -> TypeId {

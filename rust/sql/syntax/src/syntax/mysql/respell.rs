@@ -6,7 +6,6 @@ use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use super::lexer::{CONCAT, source};
 use super::words::{BARE, is_reserved};
-use crate::syntax::refuse;
 use crate::syntax::tokens::{begins_with, is_word};
 
 /// MySQL cuts the name that it gives a result column after this many bytes.
@@ -99,19 +98,21 @@ fn is_keyword(tokens: &[TokenWithSpan], at: usize) -> bool {
     }
 }
 
-/// The number of tokens of an index hint. It changes no result, and the optimizer makes its own choice.
+/// The number of tokens of an index hint that has no effect. Only `FORCE INDEX` without `FOR` has one.
 fn index_hint_length(rest: &[TokenWithSpan]) -> Option<usize> {
     let is_hint = is_among(rest.first(), "use force ignore") && is_among(rest.get(1), "index key");
+    let is_kept = is_among(rest.first(), "force") && !is_among(rest.get(2), "for");
     let close = || rest.iter().position(|token| token.token == Token::RParen);
-    Some(is_hint.then(close)?? + 1)
+    Some((is_hint && !is_kept).then(close)?? + 1)
 }
 
-/// The words that ask the parser for a format of EXPLAIN. A plan in text is always shown as a tree.
+/// The words that ask the parser for a format of EXPLAIN.
 fn explain_format(name: Option<&TokenWithSpan>) -> Result<&'static [&'static str]> {
-    refuse(&[(!is_among(name, "tree json"), "this format of EXPLAIN")])?;
-    match is_among(name, "json") {
-        true => Ok(&["FORMAT", "JSON"]),
-        false => Ok(&[]),
+    match () {
+        () if is_among(name, "json") => Ok(&["FORMAT", "JSON"]),
+        () if is_among(name, "tree") => Ok(&["FORMAT", "TREE"]),
+        () if is_among(name, "traditional") => Ok(&[]),
+        () => Err(Error::unsupported("this format of EXPLAIN")),
     }
 }
 

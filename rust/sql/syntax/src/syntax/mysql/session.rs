@@ -71,7 +71,7 @@ fn statement(r: &mut Reader<'_>) -> Result<Option<SessionStatement>> {
         () if r.take("kill") => {
             let only_query = !r.take("connection") && r.take("query");
             S::Kill {
-                id: format!("SELECT {}", rest(r)?),
+                id: format!("SELECT IFNULL(CAST(({}) AS SIGNED), 0)", rest(r)?),
                 only_query,
             }
         }

@@ -1,6 +1,7 @@
 //! The accounts as the tables of the database `mysql` and SHOW CREATE USER give them.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_sql_catalog::Role;
 use aurora_sql_catalog::mysql::{GRANT_OPTION, Granted, LOCK_TABLES, mysql_string};
 use aurora_sql_syntax::mysql::AccountName;
 
@@ -43,6 +44,11 @@ fn letter(is_set: bool) -> Datum {
     Datum::text(if is_set { "Y" } else { "N" })
 }
 
+/// MySQL shows a role as a locked account whose empty password has expired, and tools tell roles from users by that.
+fn is_only_role(role: &Role) -> bool {
+    !role.can_log_in && role.password.is_none()
+}
+
 fn each(holders: &[Holder<'_>], rows: &dyn Fn(&Holder<'_>) -> Rows) -> Rows {
     holders.iter().flat_map(rows).collect()
 }
@@ -57,8 +63,8 @@ fn users(listing: &Listing<'_>) -> Rows {
         let verifier = of.role.password.clone().map(String::from);
         #[rustfmt::skip]
         let rest = row![
-            "", empty, empty, empty, 0, 0, 0, limit.unwrap_or(0), login_method(of.role), verifier.unwrap_or_default(), "N", (), (),
-            letter(!of.role.can_log_in), letter(of.role.is_superuser), letter(of.role.is_superuser), (), (), (), (),
+            "", empty, empty, empty, 0, 0, 0, limit.unwrap_or(0), login_method(of.role), verifier.unwrap_or_default(),
+            letter(is_only_role(of.role)), (), (), letter(!of.role.can_log_in), letter(of.role.is_superuser), letter(of.role.is_superuser), (), (), (), (),
         ];
         vec![
             [
@@ -201,11 +207,12 @@ pub(super) fn create_user(listing: &Listing<'_>) -> Result<Rows> {
         defaults.insert_str(0, " DEFAULT ROLE ");
     }
     Ok(vec![row![format!(
-        "CREATE USER {} IDENTIFIED WITH '{}'{hash}{defaults} REQUIRE NONE{} PASSWORD EXPIRE DEFAULT ACCOUNT {} \
+        "CREATE USER {} IDENTIFIED WITH '{}'{hash}{defaults} REQUIRE NONE{} PASSWORD EXPIRE{} ACCOUNT {} \
          PASSWORD HISTORY DEFAULT PASSWORD REUSE INTERVAL DEFAULT PASSWORD REQUIRE CURRENT DEFAULT",
         account.in_backticks(),
         login_method(role),
         connection_clause(object),
+        if is_only_role(role) { "" } else { " DEFAULT" },
         if role.can_log_in { "UNLOCK" } else { "LOCK" }
     )]])
 }

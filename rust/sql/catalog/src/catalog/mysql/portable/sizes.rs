@@ -5,7 +5,7 @@ use aurora_engine::{Subject, Table};
 use crate::catalog::mysql::column::MySqlColumn;
 use crate::catalog::mysql::default::MySqlDefault;
 use crate::catalog::mysql::notes;
-use crate::catalog::mysql::table::{KeyKind, MySqlKeyPart, MySqlTable};
+use crate::catalog::mysql::table::{KeyKind, MySqlKey, MySqlKeyPart, MySqlTable};
 use crate::catalog::mysql::types::{KEY_BYTES_MAX, LobSize, MySqlType};
 
 /// The server's limit for a row without its `text` and `blob` values.
@@ -41,6 +41,29 @@ fn value_bytes(column: &MySqlColumn) -> u32 {
             .length()
             .unwrap_or(u32::MAX)
             .saturating_mul(char_bytes(column)),
+    }
+}
+
+fn part_bytes(column: &MySqlColumn, part: &MySqlKeyPart) -> u32 {
+    part.prefix
+        .map_or(value_bytes(column), |chars| chars * char_bytes(column))
+}
+
+impl MySqlTable {
+    /// The `key_len` that EXPLAIN shows for a search of a key's first parts.
+    pub fn searched_bytes(&self, key: &MySqlKey, parts: usize) -> u64 {
+        let bytes_of = |part: &MySqlKeyPart| {
+            let value = part.column().and_then(|id| self.column(id)).map(|of| {
+                let has_length = of.ty.is_lob()
+                    || matches!(of.ty, MySqlType::Varchar(_) | MySqlType::Varbinary(_));
+                u64::from(part_bytes(of, part)) + 2 * u64::from(has_length)
+            });
+            value.unwrap_or(0) + u64::from(self.is_nullable(part))
+        };
+        match key.is_fulltext {
+            true => 0,
+            false => key.parts.iter().take(parts).map(bytes_of).sum(),
+        }
     }
 }
 
@@ -138,12 +161,7 @@ pub(super) fn fit_keys(table: &mut MySqlTable) {
     let mut keys = std::mem::take(&mut table.keys);
     keys.truncate(KEYS_MAX);
     let column_of = |part: &MySqlKeyPart| table.column(part.column()?);
-    let bytes_of = |part: &MySqlKeyPart| {
-        column_of(part).map_or(0, |of| {
-            part.prefix
-                .map_or(value_bytes(of), |chars| chars * char_bytes(of))
-        })
-    };
+    let bytes_of = |part: &MySqlKeyPart| column_of(part).map_or(0, |of| part_bytes(of, part));
     for key in &mut keys {
         let mut seen = rustc_hash::FxHashSet::default();
         key.parts

@@ -143,6 +143,14 @@ impl Words<'_> {
         }
         self.take("require none");
         let connection_limit = self.connection_limit_of_account()?;
+        // SHOW CREATE USER writes a role in this form.
+        if users
+            .iter()
+            .all(|(_, of)| matches!(of.password, Some(None)))
+            && self.take("password expire account lock")
+        {
+            can_log_in = Some(false);
+        }
         while let Some(phrase) = self.take_any(ACCOUNT_OPTIONS) {
             if phrase.starts_with("account") {
                 can_log_in = Some(phrase == "account unlock");
