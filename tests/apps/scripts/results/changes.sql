@@ -1,0 +1,10 @@
+DROP VIEW open_loans;
+ALTER TABLE members ALTER card TYPE bigint, ADD phone text, ALTER settings DROP DEFAULT;
+ALTER TABLE loans DROP CONSTRAINT in_order, ADD renewals smallint NOT NULL DEFAULT 0 CHECK (renewals BETWEEN 0 AND 3);
+CREATE INDEX loans_by_member ON loans (member, lent DESC);
+CREATE TABLE holds (member int REFERENCES members, book int REFERENCES books, PRIMARY KEY (member, book));
+CREATE TABLE visits_2025 PARTITION OF visits FOR VALUES FROM ('2025-01-01') TO ('2026-01-01');
+CREATE VIEW open_loans AS SELECT id, lent + 21 AS due FROM loans WHERE returned IS NULL;
+CREATE OR REPLACE FUNCTION fine(days int, rate numeric DEFAULT 0.5) RETURNS numeric LANGUAGE sql IMMUTABLE AS 'SELECT least(days, 30) * rate';
+ALTER POLICY own ON loans USING (member = nullif(current_setting('app.member', true), '')::int);
+GRANT SELECT ON members TO pg_monitor;

@@ -1,0 +1,5 @@
+SQLALCHEMY_DATABASE_URI = "postgresql:///superset"
+SECRET_KEY = "k" * 42
+WTF_CSRF_ENABLED = False
+TALISMAN_ENABLED = False
+RATELIMIT_ENABLED = False
