@@ -165,6 +165,7 @@ impl Binder<'_> {
         let mut source = self.scan(table.clone(), alias)?;
         let target = self.target_of(table, source.plan.own_slots());
         source = self.without_partitions(source, factor);
+        crate::bind::mysql::force_indexes(&mut source.plan, factor);
         if !others.is_empty() {
             source.plan = source
                 .plan

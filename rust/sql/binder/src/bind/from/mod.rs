@@ -373,12 +373,10 @@ impl Binder<'_> {
                 let source = self.named_source(name, alias.as_ref())?;
                 self.sampled(source, sample)
             }
-            TableFactor::Table {
-                index_directives, ..
-            } => {
+            TableFactor::Table { .. } => {
                 let (name, alias) = plain_table(factor)?;
                 let mut source = self.named_source(name, alias)?;
-                mysql::force_indexes(&mut source.plan, index_directives);
+                mysql::force_indexes(&mut source.plan, factor);
                 Ok(source)
             }
             TableFactor::Derived {

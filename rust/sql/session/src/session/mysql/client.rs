@@ -170,6 +170,11 @@ impl Session {
             let message = format!("You are not owner of thread {id}");
             return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1095));
         }
+        let is_own = (self.settings.activity()).is_some_and(|own| own.id == target.id);
+        if is_own && matches!(signal, Signal::Cancel) {
+            let message = "Query execution was interrupted";
+            return Err(Error::new(SqlState::QUERY_CANCELED, message));
+        }
         target.send(signal);
         Ok(())
     }
