@@ -69,6 +69,16 @@ def test_a_backslash_and_a_dot_within_csv_are_a_row(db, tmp_path):
     assert sorted(db.sql("SELECT word FROM words").to_list()) == [("\\.",), ("a",), ("c",)]
 
 
+@pytest.mark.parametrize("text", ["a\\.\nb\n", "a\n\\.b\n", "a\\.b\n"])
+def test_the_end_marker_of_text_must_be_alone_on_its_line(db, tmp_path, text):
+    db.sql("CREATE TABLE words (word text)")
+    (tmp_path / "t").write_text(text)
+    with pytest.raises(au.AuroraError, match="not alone on its line") as caught:
+        db.sql(f"COPY words FROM '{tmp_path}/t'")
+    assert caught.value.sqlstate == "22P04"
+    assert db.sql("SELECT word FROM words").to_list() == []
+
+
 def test_columns_that_are_left_out_get_their_defaults(db, tmp_path):
     db.sql(f"COPY (SELECT ARRAY[n] FROM generate_series(7, 8) n) TO '{tmp_path}/t'")
     db.sql(f"COPY t (a) FROM '{tmp_path}/t'")

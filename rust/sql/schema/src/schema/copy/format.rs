@@ -333,6 +333,11 @@ impl<R: BufRead> Records<'_, R> {
                 value.push(byte);
                 continue;
             };
+            if next == b'.' {
+                let message = "end-of-copy marker is not alone on its line";
+                return Err(Error::new(BAD_FORMAT, message)
+                    .with_hint("write a backslash in the data as two"));
+            }
             let (first, radix, most) = if next == b'x' {
                 (*at + 1, 16, 2)
             } else {
