@@ -135,10 +135,35 @@ SELECT i FROM terms WHERE i BETWEEN '-infinity' AND 'infinity';
 | 1 day
 SELECT i FROM terms WHERE i = 'infinity';
 : i interval
--- A column cannot hold one.
 INSERT INTO terms VALUES ('-infinity');
 = INSERT 0 1
-~ ! 0A000
 INSERT INTO terms VALUES ('2 days', '{infinity}');
 = INSERT 0 1
-~ ! 0A000
+INSERT INTO terms VALUES ('-infinity');
+! 23505
+INSERT INTO terms VALUES ('infinity');
+! 23514
+SELECT i, more, i::text AS shown, isfinite(i) FROM terms ORDER BY i;
+: i interval | more interval[] | shown text | isfinite boolean
+| -infinity | NULL | -infinity | f
+| 1 day | NULL | 1 day | t
+| 2 days | {infinity} | 2 days | t
+SELECT i FROM terms WHERE i = '-infinity' OR more @> '{infinity}' ORDER BY i;
+: i interval
+| -infinity
+| 2 days
+SELECT count(*) FROM terms WHERE i::text = '-infinity';
+: count bigint
+| 1
+ALTER TABLE terms ADD lasts interval day DEFAULT 'infinity';
+= ALTER TABLE
+ALTER TABLE terms ALTER more TYPE text;
+= ALTER TABLE
+SELECT * FROM terms ORDER BY i DESC;
+: i interval | more text | lasts interval
+| 2 days | {infinity} | infinity
+| 1 day | NULL | infinity
+| -infinity | NULL | infinity
+SELECT column_default::text FROM information_schema.columns WHERE column_name = 'lasts';
+: column_default text
+| 'infinity'::interval day

@@ -42,7 +42,7 @@ pub struct SqlColumn {
     pub mysql: Option<Arc<Declared>>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub enum ColumnDefault {
     None,
     Value(Datum),
@@ -267,7 +267,7 @@ impl SqlColumn {
             return Ok(Datum::Label(label.clone()));
         }
         let stored = || Context {
-            reads_stored: true,
+            is_stored: true,
             ..Context::default()
         };
         match (self.ty, self.modifier) {
@@ -304,9 +304,6 @@ impl SqlColumn {
         if !self.is_native() && !self.has_partial_dates() {
             if let Some(vector) = datum.downcast::<Embedding>() {
                 return Ok(Value::Bytes(vector.bytes().to_vec()));
-            }
-            if has_infinite_interval(datum) {
-                return Err(Error::unsupported("storing an infinite interval"));
             }
             let text = datum.to_stored_text().unwrap_or_default();
             return Ok(if self.stored == DataType::Json {
@@ -415,14 +412,4 @@ pub fn visible_column(columns: &[SqlColumn], name: &str) -> Option<usize> {
     columns
         .iter()
         .position(|column| column.name == name && !column.hidden)
-}
-
-/// Release 0.3 cannot read one, and a commit does not look into texts to raise the feature level.
-fn has_infinite_interval(datum: &Datum) -> bool {
-    match datum {
-        Datum::Interval(value) => !value.is_finite(),
-        Datum::Array(array) => array.items().iter().any(has_infinite_interval),
-        Datum::Record(record) => record.values.iter().any(has_infinite_interval),
-        _ => false,
-    }
 }

@@ -37,7 +37,7 @@ impl Interval {
             Ok(()) => {
                 let months = sum.years as i64 * 12 + sum.months as i64;
                 let (days, infinite) = (sum.days as i64, Interval::infinite(months < 0));
-                // The extremes of all three fields stand for infinity, and release 0.3 may have stored their text.
+                // The extremes of all three fields stand for infinity, which is stored as their text.
                 if (months, days, sum.micros) == infinite.wide() {
                     return Ok(infinite);
                 }

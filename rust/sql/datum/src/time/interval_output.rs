@@ -50,6 +50,12 @@ fn seconds(us: i64) -> String {
 }
 
 impl Interval {
+    /// The three fields as they are. An infinite interval is stored so, because release 0.3 cannot read `infinity`.
+    pub(crate) fn in_fields(self) -> String {
+        let (months, days, micros) = self.wide();
+        format!("{months} mons {days} days {micros} microseconds")
+    }
+
     pub(crate) fn styled(self, style: IntervalStyle) -> String {
         match style {
             _ if !self.is_finite() => self.to_string(),

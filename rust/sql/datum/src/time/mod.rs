@@ -49,8 +49,8 @@ pub struct Context {
     pub tid_aliases: Option<Arc<TidAliases>>,
     /// The settings of text search, unless they are the defaults.
     pub search: Option<Arc<SearchSettings>>,
-    /// Whether the texts that it reads come from a table, and not from a user.
-    pub reads_stored: bool,
+    /// Whether the texts that it reads and writes are those of a table, and not of a user.
+    pub is_stored: bool,
 }
 
 /// Takes the warnings of a statement.

@@ -6,7 +6,7 @@ use crate::time::Context;
 /// Cuts a character to its first byte. Earlier releases stored it whole, and their indexes still need it so.
 pub(super) fn parse(context: &Context, text: &str) -> Datum {
     match text.chars().next() {
-        Some(first) if context.reads_stored && !first.is_ascii() => {
+        Some(first) if context.is_stored && !first.is_ascii() => {
             Datum::text(&text[..first.len_utf8()])
         }
         _ => of_byte(byte_of(text)),

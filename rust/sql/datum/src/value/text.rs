@@ -120,6 +120,7 @@ impl Datum {
             Datum::Time(us) => Interval::from_micros(*us).to_string(),
             Datum::Timestamp(us) => output::styled_timestamp(*us, None, styles),
             Datum::TimestampTz(us) => output::styled_timestamp(*us, Some(&context.zone), styles),
+            Datum::Interval(value) if context.is_stored && !value.is_finite() => value.in_fields(),
             Datum::Interval(value) => value.styled(styles.interval),
             Datum::Uuid(value) => bytes::format_uuid(value),
             Datum::Label(label) => label.text.clone(),
@@ -137,7 +138,10 @@ impl Datum {
     pub fn to_stored_text(&self) -> Option<String> {
         match self {
             Datum::Jsonb(json) => Some(json.stored_text()),
-            _ => self.to_text(&Context::default()),
+            _ => self.to_text(&Context {
+                is_stored: true,
+                ..Context::default()
+            }),
         }
     }
 

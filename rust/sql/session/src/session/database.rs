@@ -197,7 +197,7 @@ impl SqlDatabase {
             statement_us,
             warnings: None,
             sql_mode: settings.path.sql_mode,
-            reads_stored: false,
+            is_stored: false,
         }
     }
 
