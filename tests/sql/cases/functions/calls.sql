@@ -62,3 +62,6 @@ SELECT ROW(date '2020-01-01', date '2020-02-01') OVERLAPS ROW(date '2020-01-31',
 SELECT jsonb_extract_path(from_json => '{"a": 1}', VARIADIC path_elems => ARRAY['a']), json_extract_path_text('[2]', VARIADIC path_elems => '{0}');
 : jsonb_extract_path jsonb | json_extract_path_text text
 | 1 | 2
+SELECT booleq(true, false), boollt(false, true), range_contains(int4range(1, 9), int4range(2, 3)), range_minus(int4range(1, 9), int4range(5, 20));
+: booleq boolean | boollt boolean | range_contains boolean | range_minus int4range
+| f | t | t | [1,5)

@@ -114,3 +114,23 @@ SELECT to_char(1, 'FM9EEEE');
 SELECT to_date('21 07', 'CC YY'), to_date('20', 'CC'), to_date('2 BC', 'CC BC'), to_date('2,024 10', 'Y,YYY WW'), to_date('2024 3 2', 'YYYY MM W');
 : to_date date | to_date date | to_date date | to_date date | to_date date
 | 2007-01-01 | 1901-01-01 | 0200-01-01 BC | 2024-03-04 | 2024-03-08
+SELECT to_number(n, 'RN') FROM unnest('{MCMLXXXIV,xlii,"  III ",MMMDCCCLXXXVIII,"X I"}'::text[]) n;
+: to_number numeric
+| 1984
+| 42
+| 3
+| 3888
+| 10
+SELECT count(*) FROM generate_series(1, 3999, 7) n WHERE to_number(to_char(n, 'FMRN'), 'RN') = n;
+: count bigint
+| 572
+SELECT to_number('IIII', 'RN');
+! 22P02
+SELECT to_number('IC', 'RN');
+! 22P02
+SELECT to_number('7', 'RN');
+! 22P02
+SELECT to_number('X', 'RNRN');
+! 42601
+SELECT to_char(10, 'SRN');
+! 42601

@@ -245,3 +245,13 @@ SELECT JSON_OBJECT('a': 1 RETURNING required)::text, JSON_OBJECT('a': '{}'::docu
 SELECT * FROM JSON_VALUE('1', '$'), JSON_QUERY('[1]', '$') q;
 : json_value text | q jsonb
 | 1 | [1]
+CREATE DOMAIN short_answer AS text CHECK (length(VALUE) < 30);
+= CREATE DOMAIN
+CREATE DOMAIN any_answer AS text;
+= CREATE DOMAIN
+SELECT JSON_VALUE('true', '$' RETURNING short_answer), JSON_VALUE('true', '$' RETURNING any_answer), JSON_VALUE('[1]', '$' RETURNING short_answer);
+: json_value text | json_value text | json_value text
+| true | t | NULL
+SELECT JSON_VALUE('"2024-01-02 03:04:05"', '$.datetime()' RETURNING short_answer), JSON_VALUE('null', '$' RETURNING short_answer);
+: json_value text | json_value text
+| 2024-01-02T03:04:05 | NULL

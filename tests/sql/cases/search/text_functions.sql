@@ -202,3 +202,20 @@ SELECT 'page' <% 'lost pages';
 
 SET pg_trgm.similarity_threshold = 2;
 ! 22023
+-- An excerpt is built around the shortest stretch that satisfies the query.
+SELECT q, ts_headline('simple', 'red fox and red hen met a red cat and then a fox near the old red barn', q::tsquery, 'MaxWords=5, MinWords=1')
+FROM unnest('{red & cat,red <-> barn,hen & fox,fox & !dog,fox & !hen,(red <-> cat) | barn,(hen & met) | (old & barn)}'::text[]) q;
+: q text | ts_headline text
+| red & cat | <b>red</b> <b>cat</b>
+| red <-> barn | <b>red</b> <b>barn</b>
+| hen & fox | <b>fox</b> and red <b>hen</b>
+| fox & !dog | <b>fox</b>
+| fox & !hen | red
+| "(red <-> cat) | barn" | <b>red</b> <b>cat</b>
+| "(hen & met) | (old & barn)" | <b>hen</b> <b>met</b>
+SELECT ts_headline('simple', 'a x a y b x x x x a z b', 'a & b', 'MaxFragments=3, MaxWords=4, MinWords=1');
+: ts_headline text
+| <b>a</b> y <b>b</b> ... <b>a</b> z <b>b</b>
+SELECT ts_rewrite('c & a & b', 'SELECT NULL::tsquery, NULL::tsquery WHERE false');
+: ts_rewrite tsquery
+| 'b' & 'c' & 'a'

@@ -213,9 +213,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar(
         "make_timestamptz(year:int4, month:int4, mday:int4, hour:int4, min:int4, sec:float8, timezone:text?) timestamptz stable",
         |c, a| {
-            let zone = a
-                .get(6)
-                .map_or_else(|| Ok(c.zone.clone()), |name| input::zone(name.str()))?;
+            let zone = a.get(6).map_or_else(
+                || Ok(c.zone.clone()),
+                |name| input::zone(&c.zone, name.str()),
+            )?;
             zone.join(make_days(a)?, make_time(&a[3..])?)
                 .map(TimestampTz)
         },

@@ -107,7 +107,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         let [x, low, high] = [0, 1, 2].map(|at| a[at].float());
         let is_valid = !x.is_nan() && low.is_finite() && high.is_finite();
         width_bucket(a, is_valid, &|count| {
-            Ok((count as f64 * (x - low) / (high - low)) as i64)
+            // Halves cannot overflow, but would lose the smallest numbers.
+            let scale = if (high - low).is_finite() { 1.0 } else { 0.5 };
+            let share = (x * scale - low * scale) / (high * scale - low * scale);
+            Ok((count as f64 * share) as i64)
         })
     }),
 ];
@@ -170,7 +173,7 @@ pub(super) fn width_bucket(
     } else if x.cmp(high) != direction {
         count + 1
     } else {
-        below(count)?.min(count) + 1
+        below(count)?.min(count - 1) + 1
     };
     integer(Some(bucket), Type::Int4)
 }

@@ -53,16 +53,19 @@ pub enum JsonMode {
     Wrapped,
     /// An array of all, unless there is only one.
     Conditional,
+    /// As `Value`, but converted from its text in JSON. PostgreSQL does so for a domain with constraints.
+    Scalar,
 }
 
 /// In the order of [`JsonMode`]. Indexes store the names.
-const MODES: [(JsonMode, &str); 6] = [
+const MODES: [(JsonMode, &str); 7] = [
     (JsonMode::Exists, "exists"),
     (JsonMode::Value, "value"),
     (JsonMode::Query, "query"),
     (JsonMode::Unquoted, "unquoted"),
     (JsonMode::Wrapped, "wrapped"),
     (JsonMode::Conditional, "conditional"),
+    (JsonMode::Scalar, "scalar"),
 ];
 
 impl JsonMode {
@@ -176,8 +179,11 @@ fn result_of(query: &Query<'_>, mode: JsonMode, target: Target<'_>) -> Result<Op
         return Ok(None);
     };
     match (mode, items.is_empty()) {
-        (JsonMode::Value, true) => target.read_scalar(item, moment),
-        (JsonMode::Value, false) => Err(not_single(MORE_THAN_ONE_ITEM)),
+        (JsonMode::Scalar, true) if matches!(item.node(), Node::Bool(_)) || moment.is_some() => {
+            target.read_unquoted(item)
+        }
+        (JsonMode::Value | JsonMode::Scalar, true) => target.read_scalar(item, moment),
+        (JsonMode::Value | JsonMode::Scalar, false) => Err(not_single(MORE_THAN_ONE_ITEM)),
         (JsonMode::Unquoted, true) => target.read_unquoted(item),
         (_, true) => target.read_json(item),
         (_, false) => Err(MORE_THAN_ONE_ITEM

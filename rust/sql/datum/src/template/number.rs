@@ -94,6 +94,10 @@ impl Template {
         {
             return Err(syntax("\"EEEE\" is incompatible with other formats"));
         }
+        let has_digits = template.has_point || template.first_zero.is_some();
+        if template.is_roman && (has_sign || has_digits || template.shift.is_some()) {
+            return Err(syntax("\"RN\" is incompatible with other formats"));
+        }
         if template.has_point && template.shift.is_some() {
             return Err(syntax("cannot use \"V\" and decimal point together"));
         }
@@ -148,6 +152,7 @@ impl Template {
                 Item::Sign("-", if name == "SG" { "+" } else { " " })
             }
             "L" => Item::Currency,
+            "RN" if self.is_roman => return Err(syntax("cannot use \"RN\" twice")),
             "RN" => {
                 self.is_roman = true;
                 Item::Roman { is_upper }
@@ -230,9 +235,11 @@ impl Template {
     }
 
     fn roman(&self, value: i64) -> String {
-        const WIDTH: usize = 15;
-        let numeral = roman_numeral(value).unwrap_or_else(|| "#".repeat(WIDTH));
-        let numeral = format!("{numeral:>0$}", if self.is_unpadded { 0 } else { WIDTH });
+        let numeral = roman_numeral(value).unwrap_or_else(|| "#".repeat(ROMAN_WIDTH));
+        let numeral = format!(
+            "{numeral:>0$}",
+            if self.is_unpadded { 0 } else { ROMAN_WIDTH }
+        );
         let text = |item: &Item| match item {
             Item::Roman { is_upper: true } => numeral.clone(),
             Item::Roman { is_upper: false } => numeral.to_lowercase(),
@@ -331,12 +338,16 @@ impl Template {
     }
 }
 
-fn roman_numeral(value: i64) -> Option<String> {
-    #[rustfmt::skip]
-    const NUMERALS: [(usize, &str); 13] = [
-        (1000, "M"), (900, "CM"), (500, "D"), (400, "CD"), (100, "C"), (90, "XC"), (50, "L"), (40, "XL"),
-        (10, "X"), (9, "IX"), (5, "V"), (4, "IV"), (1, "I"),
-    ];
+/// The length of the longest numeral.
+pub(super) const ROMAN_WIDTH: usize = 15;
+
+#[rustfmt::skip]
+pub(super) const NUMERALS: [(usize, &str); 13] = [
+    (1000, "M"), (900, "CM"), (500, "D"), (400, "CD"), (100, "C"), (90, "XC"), (50, "L"), (40, "XL"),
+    (10, "X"), (9, "IX"), (5, "V"), (4, "IV"), (1, "I"),
+];
+
+pub(super) fn roman_numeral(value: i64) -> Option<String> {
     let (mut rest, mut out) = (
         (1..4000).contains(&value).then_some(value as usize)?,
         String::new(),

@@ -1,6 +1,6 @@
 //! `to_number`. Each digit of the template consumes one character of the text, whether or not that is a digit.
 
-use super::number::{Item, Sign, Template};
+use super::number::{Item, NUMERALS, ROMAN_WIDTH, Sign, Template, roman_numeral};
 use crate::error::{Error, Result, SqlState};
 use crate::numeric::Numeric;
 use crate::scanner::Scanner;
@@ -17,8 +17,8 @@ struct Reader<'a> {
 }
 
 pub(crate) fn read(text: &str, template: &Template) -> Result<Numeric> {
-    if template.is_scientific || template.is_roman {
-        return Err(Error::unsupported("reading \"EEEE\" or \"RN\""));
+    if template.is_scientific {
+        return Err(Error::unsupported("reading \"EEEE\""));
     }
     let mut reader = Reader {
         template,
@@ -28,7 +28,12 @@ pub(crate) fn read(text: &str, template: &Template) -> Result<Numeric> {
         whole: String::new(),
         fraction: None,
     };
-    template.items.iter().for_each(|item| reader.item(item));
+    for item in &template.items {
+        match item {
+            Item::Roman { .. } if !reader.scanner.is_done() => return reader.roman(),
+            _ => reader.item(item),
+        }
+    }
     let fraction = reader
         .fraction
         .map(|digits| format!(".{digits}"))
@@ -69,6 +74,23 @@ impl Reader<'_> {
             Item::Ordinal { .. } if !self.template.has_point => self.skip_decoration(2),
             Item::Ordinal { .. } | Item::Roman { .. } => {}
             Item::Literal(text) => text.chars().for_each(|_| _ = self.scanner.take()),
+        }
+    }
+
+    /// Reads a numeral in the one form that `to_char` writes.
+    fn roman(&mut self) -> Result<Numeric> {
+        self.scanner.skip_space();
+        let letters = self.scanner.take_while(|c| "MDCLXVImdclxvi".contains(c));
+        let numeral = letters[..letters.len().min(ROMAN_WIDTH)].to_ascii_uppercase();
+        let (mut rest, mut value) = (numeral.as_str(), 0);
+        for (worth, symbol) in NUMERALS {
+            while let Some(after) = rest.strip_prefix(symbol) {
+                (rest, value) = (after, value + worth as i64);
+            }
+        }
+        match roman_numeral(value) == Some(numeral) {
+            true => Ok(Numeric::new(value.into(), 0)),
+            false => Err(SqlState::INVALID_TEXT_REPRESENTATION.error("invalid Roman numeral")),
         }
     }
 

@@ -7,17 +7,17 @@ use crate::time::calendar::{
     Civil, EPOCH_JULIAN_DAY, MONTHS, SECOND_US, WEEKDAYS, checked_date, iso_weekday,
 };
 use crate::time::input::Fault;
-use crate::time::zone::Zone;
+use crate::time::zone::{UTC, Zone};
 use crate::types::Type;
 
 pub(crate) fn date(text: &str, template: &str) -> Result<i32> {
-    let reader = Reader::read(text, template, false)?;
+    let reader = Reader::read(text, template, false, &UTC)?;
     reader.time()?;
     checked_date(reader.days()?)
 }
 
 pub(crate) fn timestamp(text: &str, template: &str, zone: &Zone) -> Result<i64> {
-    let reader = Reader::read(text, template, false)?;
+    let reader = Reader::read(text, template, false, zone)?;
     reader
         .zone()?
         .as_ref()
@@ -36,7 +36,7 @@ pub(crate) struct Parts {
 
 /// Reads by the SQL standard's rules: the text must match the whole template, with its separators.
 pub(crate) fn parts(text: &str, template: &str) -> Result<Parts> {
-    let reader = Reader::read(text, template, true)?;
+    let reader = Reader::read(text, template, true, &UTC)?;
     let has = |first: Slot, last: Slot| {
         reader.slots[first as usize..=last as usize]
             .iter()
@@ -99,6 +99,7 @@ struct Reader<'a> {
     is_iso: Option<bool>,
     has_12_hours: bool,
     is_west: bool,
+    session_zone: &'a Zone,
     /// The zone whose abbreviation `TZ` has read.
     named_zone: Option<Zone>,
     /// Whether the year has at most two digits, so that `CC` completes it.
@@ -126,7 +127,12 @@ fn starts_with_digit(item: &Item) -> bool {
 }
 
 impl<'a> Reader<'a> {
-    fn read(text: &'a str, template: &str, is_standard: bool) -> Result<Reader<'a>> {
+    fn read(
+        text: &'a str,
+        template: &str,
+        is_standard: bool,
+        session_zone: &'a Zone,
+    ) -> Result<Reader<'a>> {
         let mut reader = Reader {
             text,
             scanner: Scanner::new(text),
@@ -134,6 +140,7 @@ impl<'a> Reader<'a> {
             is_iso: None,
             has_12_hours: false,
             is_west: false,
+            session_zone,
             named_zone: None,
             has_short_year: false,
             precision: 6,
@@ -229,8 +236,11 @@ impl<'a> Reader<'a> {
                 const LETTERS_MAX: usize = 10;
                 let letters = { self.scanner }.letters();
                 let mut lengths = (1..=letters.len().min(LETTERS_MAX)).rev();
-                let found = lengths
-                    .find_map(|length| Some((length, Zone::abbreviated(&letters[..length])?)));
+                let found = lengths.find_map(|length| {
+                    let name = &letters[..length];
+                    let own = self.session_zone.own_abbreviation(name);
+                    Some((length, own.or_else(|| Zone::abbreviated(name))?))
+                });
                 let (length, zone) =
                     found.ok_or_else(|| self.unexpected(name, letters, LETTERS_MAX))?;
                 self.scanner.advance(length);

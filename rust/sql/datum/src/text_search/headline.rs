@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::ops::Range;
 
 use super::configuration::Configuration;
-use super::matching::{Window, satisfies};
+use super::matching::{Places, Window, needed_places, satisfies};
 use super::query::TsQuery;
 use super::tokens::{Kind, Tokens};
 use super::vector::{LEXEME_BYTES_MAX, POSITION_MAX};
@@ -216,7 +216,7 @@ pub(super) fn headline(
         headline.show(0..headline.tokens.len());
         return headline.text();
     }
-    let covers = covers(&hits, query, options)?;
+    let covers = covers(&hits, query)?;
     if covers.is_empty() || options.fragments_max < 0 {
         headline.show(0..headline.take(0..headline.tokens.len(), options.words_min).1);
     } else if options.fragments_max == 0 {
@@ -227,26 +227,50 @@ pub(super) fn headline(
     headline.text()
 }
 
-/// For each hit, the first and the last token of the shortest stretch from there that satisfies the query.
-fn covers(hits: &[Hit], query: &TsQuery, options: &Options) -> Result<Vec<(usize, usize)>> {
-    let tokens_max = (options.words_max * 10)
-        .max(100)
-        .saturating_mul(options.fragments_max.max(1)) as usize;
+/// The first and the last token of each stretch that satisfies the query, and has no shorter one in it.
+fn covers(hits: &[Hit], query: &TsQuery) -> Result<Vec<(usize, usize)>> {
     let (mut covers, mut window) = (Vec::new(), Window::new(query));
-    for (at, first) in hits.iter().enumerate() {
+    hits.iter()
+        .for_each(|hit| window.add(hit.item, hit.position));
+    let lists = query.root().map(|root| needed_places(&window, root));
+    let lists = lists.transpose()?.flatten().unwrap_or_default();
+    let mut from = 0;
+    while let Some((start, end)) = next_stretch(&lists, from) {
+        let rest = &hits[hits.partition_point(|hit| hit.position < start)..];
+        let within = &rest[..rest.partition_point(|hit| hit.position <= end)];
+        spend(lists.len() + within.len())?;
         window.clear();
-        for last in hits[at..]
+        within
             .iter()
-            .take_while(|of| of.token - first.token < tokens_max)
+            .for_each(|hit| window.add(hit.item, hit.position));
+        if let (Some(first), Some(last)) = (within.first(), within.last())
+            && satisfies(&window, query)?
         {
-            window.add(last.item, last.position);
-            if satisfies(&window, query)? {
-                covers.push((first.token, last.token));
-                break;
-            }
+            covers.push((first.token, last.token));
         }
+        from = start + 1;
     }
     Ok(covers)
+}
+
+/// The positions of the shortest stretch that ends first among those with a place of each list, not before `from`.
+fn next_stretch(lists: &[Places], from: u32) -> Option<(u32, u32)> {
+    let first_end = |of: &Places| {
+        of.ends
+            .get(of.ends.partition_point(|end| *end < from))
+            .copied()
+    };
+    let ends: Vec<u32> = lists.iter().map(first_end).collect::<Option<_>>()?;
+    let end = ends.into_iter().max()?;
+    let last_start = |of: &Places| {
+        let begun = of
+            .ends
+            .partition_point(|own| own.saturating_sub(of.width) <= end);
+        of.ends[..begun]
+            .last()
+            .map_or(0, |own| own.saturating_sub(of.width))
+    };
+    Some((lists.iter().map(last_start).min()?.max(from), end))
 }
 
 impl Headline<'_> {

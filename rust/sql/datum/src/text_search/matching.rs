@@ -2,7 +2,7 @@
 
 use super::query::{Node, Operator, Term, Tree, TsQuery};
 use super::vector::TsVector;
-use crate::error::Result;
+use crate::error::{Result, check_size};
 use crate::interrupt::spend;
 
 /// Says where the terms of a query occur. `index` is that of the term's item.
@@ -92,15 +92,68 @@ fn holds(document: &dyn Document, tree: Tree<'_>) -> Result<bool> {
     })
 }
 
+/// Lists of places, such that a stretch of the document needs one from each list to satisfy the query. `None` if the whole
+/// document does not. A negation adds no list.
+pub(super) fn needed_places(
+    document: &dyn Document,
+    tree: Tree<'_>,
+) -> Result<Option<Vec<Places>>> {
+    tree.visit(|node| {
+        Ok(match node {
+            Node::Not(operand) => needed_places(document, operand)?.is_none().then(Vec::new),
+            Node::Binary(Operator::And, left, right) => {
+                let sides = needed_places(document, left)?.zip(needed_places(document, right)?);
+                sides.map(|(left, right)| [left, right].concat())
+            }
+            Node::Binary(Operator::Or, left, right) => {
+                match (
+                    needed_places(document, left)?,
+                    needed_places(document, right)?,
+                ) {
+                    (Some(left), Some(right)) => Some(either(left, right)?),
+                    (left, right) => left.or(right),
+                }
+            }
+            _ => (places(document, tree)?.filter(|found| !found.is_nowhere()))
+                .map(|found| Vec::from_iter((!found.is_negated).then_some(found))),
+        })
+    })
+}
+
+/// `a & b | c` is `(a | c) & (b | c)`.
+fn either(left: Vec<Places>, right: Vec<Places>) -> Result<Vec<Places>> {
+    if left.is_empty() || right.is_empty() {
+        return Ok([left, right].concat());
+    }
+    let (mut all, mut bytes) = (Vec::new(), 0);
+    for (left, right) in left
+        .iter()
+        .flat_map(|own| right.iter().map(move |other| (own, other)))
+    {
+        let mut ends = [&left.ends[..], &right.ends[..]].concat();
+        spend(ends.len())?;
+        bytes += size_of::<Places>() + size_of_val(&ends[..]);
+        check_size(bytes)?;
+        ends.sort_unstable();
+        ends.dedup();
+        all.push(Places {
+            ends,
+            is_negated: false,
+            width: left.width.max(right.width),
+        });
+    }
+    Ok(all)
+}
+
 /// Where a part of a phrase matches.
-#[derive(Default)]
-struct Places {
+#[derive(Clone, Default)]
+pub(super) struct Places {
     /// The sorted positions at which the matches end.
-    ends: Vec<u32>,
+    pub ends: Vec<u32>,
     /// It matches everywhere but there.
     is_negated: bool,
     /// The distance from the start of a match to its end.
-    width: u32,
+    pub width: u32,
 }
 
 impl Places {

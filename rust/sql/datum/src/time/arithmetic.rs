@@ -112,7 +112,8 @@ fn cannot_truncate(unit: Unit, name: &str, ty: Type) -> Error {
 
 pub(crate) fn truncate(name: &str, instant: i64, zone: &Zone, ty: Type) -> Result<i64> {
     if !is_finite(instant) {
-        return Ok(instant);
+        // The unit must be valid all the same.
+        return truncate(name, 0, zone, ty).map(|_| instant);
     }
     let unit = Unit::argument(name, ty)?;
     let (days, time) = zone.split(instant);

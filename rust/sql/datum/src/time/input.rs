@@ -267,6 +267,7 @@ struct Fields {
     is_pm: Option<bool>,
     /// Whether the value is infinite, and then whether it is negative.
     infinite: Option<bool>,
+    is_epoch: bool,
     has_short_year: bool,
     has_month_name: bool,
     /// The date was not written in fields, so its year may be 0 or negative.
@@ -306,6 +307,11 @@ impl Fields {
                 _ if c.is_ascii_whitespace() || c.is_ascii_punctuation() => _ = scanner.take(),
                 _ => return Err(Fault::Syntax),
             }
+        }
+        // These words stand for a whole value.
+        let has_fields = self.has_any_date() || self.time.is_some() || self.zone.is_some();
+        if self.infinite.is_some() && has_fields || self.is_epoch && self.time.is_some() {
+            return Err(Fault::Syntax);
         }
         if let (Some(is_pm), Some(time)) = (self.is_pm, &mut self.time) {
             if *time >= 13 * HOUR_US {
@@ -390,7 +396,10 @@ impl Fields {
             "ad" | "bc" => set(&mut self.is_bc, word == "bc"),
             "infinity" => set(&mut self.infinite, false),
             "allballs" => set(&mut self.time, 0).and(set(&mut self.zone, Zone::utc())),
-            "epoch" => self.set_days(0).and(set(&mut self.zone, Zone::utc())),
+            "epoch" => {
+                self.is_epoch = true;
+                self.set_days(0).and(set(&mut self.zone, Zone::utc()))
+            }
             "yesterday" => self.set_days(now().0 - 1),
             "today" => self.set_days(now().0),
             "tomorrow" => self.set_days(now().0 + 1),
@@ -400,10 +409,10 @@ impl Fields {
             }
             _ if name_index(&WEEKDAYS, word).is_some() => Ok(()),
             _ if is_keyword => self.set_month_name(word),
-            _ => set(
-                &mut self.zone,
-                Zone::lookup(word).map_err(|_| Fault::Syntax)?,
-            ),
+            _ => {
+                let zone = zone(&context.zone, word).map_err(|_| Fault::Syntax)?;
+                set(&mut self.zone, zone)
+            }
         }
     }
 
@@ -536,11 +545,11 @@ impl Fields {
 }
 
 /// The zone of an ISO 8601 offset, which counts eastwards, or of a name.
-pub(crate) fn zone(text: &str) -> Result<Zone> {
+pub(crate) fn zone(session: &Zone, text: &str) -> Result<Zone> {
     let invalid = || Error::invalid_parameter(format!("invalid numeric time zone \"{text}\""));
     match text.bytes().next() {
         Some(b'+' | b'-') => offset_zone(text).map_err(|_| invalid()),
         Some(b'0'..=b'9') => Err(invalid()),
-        _ => Zone::lookup(text),
+        _ => (session.own_abbreviation(text)).map_or_else(|| Zone::lookup(text), Ok),
     }
 }

@@ -1,6 +1,6 @@
 //! Time zones. Offsets are seconds east of UTC.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
@@ -23,6 +23,8 @@ pub struct Zone(Option<Arc<Named>>);
 struct Named {
     name: String,
     rules: Rules,
+    /// Each abbreviation that its clocks have had, with its meaning.
+    abbreviations: OnceLock<Vec<(String, Zone)>>,
 }
 
 #[derive(Debug)]
@@ -129,7 +131,11 @@ impl Zone {
     }
 
     fn new(name: String, rules: Rules) -> Zone {
-        Zone(Some(Arc::new(Named { name, rules })))
+        Zone(Some(Arc::new(Named {
+            name,
+            rules,
+            abbreviations: OnceLock::new(),
+        })))
     }
 
     pub(crate) fn fixed(offset: i64) -> Option<Zone> {
@@ -163,6 +169,26 @@ impl Zone {
             _ => Zone::abbreviated(name).or_else(|| Zone::find(name)),
         };
         zone.ok_or_else(|| Error::invalid_parameter(format!("time zone \"{name}\" not recognized")))
+    }
+
+    /// What an abbreviation means in this zone, if it has ever used it. In a session's input, that comes before the usual meaning.
+    pub(crate) fn own_abbreviation(&self, name: &str) -> Option<Zone> {
+        let named = self.0.as_ref()?;
+        match &named.rules {
+            Rules::Fixed {
+                offset,
+                abbreviation,
+            } if abbreviation.eq_ignore_ascii_case(name) => Zone::fixed(*offset),
+            Rules::Changing(zone) => {
+                let mut all = named
+                    .abbreviations
+                    .get_or_init(|| abbreviations_of(zone))
+                    .iter();
+                all.find(|of| of.0.eq_ignore_ascii_case(name))
+                    .map(|of| of.1.clone())
+            }
+            _ => None,
+        }
     }
 
     pub(crate) fn abbreviated(name: &str) -> Option<Zone> {
@@ -259,6 +285,27 @@ impl Zone {
         let (days, time) = source.split(instant);
         self.join(days, time)
     }
+}
+
+fn abbreviations_of(zone: &TimeZone) -> Vec<(String, Zone)> {
+    // No zone has this many changes before its rules begin to repeat.
+    const CHANGES_MAX: usize = 500;
+    let start = equivalent(i64::MIN.into());
+    let first = zone.to_offset_info(start);
+    let changes = zone.following(start).take(CHANGES_MAX);
+    let mut states = Vec::from_iter(changes.map(|of| (of.abbreviation().to_owned(), of.offset())));
+    states.push((first.abbreviation().to_owned(), first.offset()));
+    states.sort_unstable();
+    states.dedup();
+    let meanings = states.chunk_by(|a, b| a.0 == b.0).filter_map(|offsets| {
+        let name = offsets[0].0.clone();
+        let meaning = match offsets {
+            [(_, only)] => Zone::fixed(only.seconds().into())?,
+            _ => Zone::new(name.clone(), Rules::Abbreviated(zone.clone())),
+        };
+        Some((name, meaning))
+    });
+    meanings.collect()
 }
 
 /// The offset at a local time.

@@ -68,9 +68,13 @@ pub fn with_short_names<'t>(text: &'t str, cuts: &mut dyn FnMut(&str) -> bool) -
     }
 }
 
-/// As [`token_length`], but a doubled quote does not end a string or a name.
+/// As [`token_length`], but a doubled quote does not end a string or a name, and `0x1F` is one token.
 fn whole_token_length(bytes: &[u8]) -> Option<usize> {
     let mut length = token_length(bytes)?;
+    if bytes[0].is_ascii_digit() {
+        let is_in_number = |byte: &&u8| byte.is_ascii_alphanumeric() || **byte == b'_';
+        return Some(bytes.iter().take_while(is_in_number).count());
+    }
     while matches!(bytes[0], b'\'' | b'"') && bytes.get(length) == Some(&bytes[0]) {
         length += token_length(&bytes[length..])?;
     }

@@ -39,8 +39,12 @@ struct Target {
 
 impl Target {
     fn new(mode: JsonMode, (declared, modifier): (Type, Modifier)) -> Target {
+        let is_from_text = mode == JsonMode::Value
+            && declared.as_domain().is_some()
+            && declared.is_constrained()
+            && !is_json(declared.base());
         Target {
-            mode,
+            mode: if is_from_text { JsonMode::Scalar } else { mode },
             declared,
             modifier: declared.base_with(modifier).1,
         }
@@ -318,7 +322,7 @@ impl Binder<'_> {
         }
         if value.ty == Type::Jsonb && ty != Type::Jsonb {
             let mode = match target.mode {
-                JsonMode::Value | JsonMode::Unquoted => JsonMode::Unquoted,
+                JsonMode::Value | JsonMode::Scalar | JsonMode::Unquoted => JsonMode::Unquoted,
                 _ => JsonMode::Query,
             };
             let subject = self.whole(value)?;

@@ -179,9 +179,10 @@ fn ts_stat(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Rows> {
 fn ts_rewrite(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     const SOURCE: &str = "DECLARE result tsquery := $1; target tsquery; substitute tsquery;
         BEGIN
+            -- This target never occurs, so the call only sorts the operands, as PostgreSQL does before and after each rule.
+            result := pg_catalog.ts_rewrite(result, pg_catalog.tsquery_not(result), result);
             FOR target, substitute IN EXECUTE $2 LOOP
                 result := coalesce(pg_catalog.ts_rewrite(result, target, substitute), result);
-                -- This target never occurs, so the call only sorts the operands, as PostgreSQL does here.
                 result := pg_catalog.ts_rewrite(result, pg_catalog.tsquery_not(result), result);
             END LOOP;
             RETURN result;
