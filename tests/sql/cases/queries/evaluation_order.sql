@@ -170,3 +170,18 @@ SELECT sum(nextval('calls')) OVER () = sum(nextval('calls')) OVER () FROM tasks;
 | f
 | f
 | f
+-- A condition that tells equal values apart must not split their group.
+CREATE TYPE amount AS (n numeric);
+= CREATE TYPE
+CREATE TABLE amounts (id int PRIMARY KEY, a amount);
+= CREATE TABLE
+INSERT INTO amounts VALUES (1, ROW(2.5)), (2, ROW(2.50));
+= INSERT 0 2
+SELECT * FROM (SELECT id, a, count(*) OVER (PARTITION BY a) FROM amounts) s WHERE a *= ROW(2.50)::amount;
+: id integer | a amount | count bigint
+| 2 | (2.50) | 2
+SELECT * FROM (SELECT DISTINCT ON (a) * FROM amounts ORDER BY a, id) s WHERE a *= ROW(2.50)::amount;
+: id integer | a amount
+SELECT count(*) FROM amounts GROUP BY a HAVING a *<> ROW(2.5)::amount OR a *<> ROW(2.50)::amount;
+: count bigint
+| 2

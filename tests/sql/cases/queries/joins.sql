@@ -275,3 +275,14 @@ SELECT id, n FROM l, LATERAL (SELECT l.k UNION SELECT k FROM r WHERE r.id = l.id
 | 2 | 10
 | 2 | 20
 | 3 | NULL
+-- A lateral subquery that reads the outer row only in its select list.
+SELECT l, s.* FROM generate_series(1, 3) l LEFT JOIN LATERAL (SELECT r, l + r AS total FROM generate_series(2, 3) r) s ON s.r = l AND total < 6 ORDER BY l;
+: l integer | r integer | total integer
+| 1 | NULL | NULL
+| 2 | 2 | 4
+| 3 | NULL | NULL
+SELECT l, s.* FROM generate_series(1, 3) l LEFT JOIN LATERAL (SELECT r, l AS own, coalesce(r, l) AS any_one FROM generate_series(2, 3) r) s ON s.r = l ORDER BY l;
+: l integer | r integer | own integer | any_one integer
+| 1 | NULL | NULL | NULL
+| 2 | 2 | 2 | 2
+| 3 | 3 | 3 | 3

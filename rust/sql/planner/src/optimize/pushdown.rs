@@ -20,6 +20,13 @@ fn is_subquery_for_each_row(expr: &Expr) -> bool {
         if matches!(of.kind, SubqueryKind::Test(..)) || !of.query.plan.outer_slots().is_empty())
 }
 
+/// Whether a condition tells equal values apart, such as 1.0 and 1.00. Below a grouping it would split the groups.
+fn compares_images(condition: &Expr) -> bool {
+    condition.contains(&|part| {
+        matches!(&part.kind, ExprKind::Call(function, _) if matches!(function.name, "*=" | "*<>"))
+    })
+}
+
 /// If the plan filters a subquery with FOR UPDATE, makes its volatile conditions and those with subqueries a part of that
 /// subquery. So a row that they reject is not locked. Other conditions are copied there later.
 fn test_before_locks(plan: &mut Plan) {
@@ -126,6 +133,12 @@ impl Optimizer<'_> {
             let planned = self.partitioned(tree, scan, &mut conditions, goal)?;
             return Ok(self.filter(planned, conditions));
         }
+        let has_groups = matches!(
+            plan,
+            Plan::Aggregate(_) | Plan::Distinct { .. } | Plan::Set { .. } | Plan::Window(_)
+        );
+        let kept =
+            Vec::from_iter(conditions.extract_if(.., |of| has_groups && compares_images(of)));
         let planned = match plan {
             Plan::Join(join) if !join.is_fixed => return self.outer_join(*join, conditions, goal),
             // Only a filter with a volatile condition is not merged into the joins.
@@ -152,6 +165,7 @@ impl Optimizer<'_> {
                 plan,
             },
         };
+        conditions.extend(kept);
         Ok(self.filter(planned, conditions))
     }
 

@@ -9,7 +9,9 @@ pub(super) mod method;
 pub(super) mod search;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_sql_plan::{Expr, Join, JoinKind, Plan, SlotSet, rejects_nulls};
+use aurora_sql_plan::{
+    Expr, Join, JoinKind, Plan, SlotSet, is_null_with, rejects_nulls, substitute,
+};
 use aurora_sql_syntax::recurse;
 
 use crate::optimize::Optimizer;
@@ -302,9 +304,20 @@ impl Optimizer<'_> {
             kind,
             left,
             right,
-            conditions,
+            mut conditions,
             ..
         } = join;
+        let is_needlessly_lateral = kind == JoinKind::Left && computes_from(&right, &left.slots());
+        let right = match right {
+            Plan::Compute { input, columns } if is_needlessly_lateral => {
+                conditions
+                    .iter_mut()
+                    .for_each(|of| substitute(of, &columns));
+                let join = left.joined(kind, *input, conditions);
+                return self.plan(join.computing(columns), above, goal);
+            }
+            other => other,
+        };
         let (left_slots, right_slots) = (left.slots(), right.slots());
         let is_required = |slots| {
             above
@@ -340,6 +353,26 @@ impl Optimizer<'_> {
         };
         Ok(self.filter(joined.planned, above))
     }
+}
+
+/// Whether the right side of a left join reads the left one only in a select list that could follow the join. It then need
+/// not run again for each row.
+fn computes_from(right: &Plan, left: &SlotSet) -> bool {
+    let Plan::Compute { input, columns } = right else {
+        return false;
+    };
+    if columns
+        .iter()
+        .all(|(_, value)| value.slots().is_disjoint(left))
+    {
+        return false;
+    }
+    let own = input.slots();
+    input.outer_slots().is_disjoint(left)
+        && !input.is_volatile()
+        && columns.iter().all(|(_, value)| {
+            is_null_with(value, &own) && !value.is_volatile() && !value.has_subquery()
+        })
 }
 
 /// Removes each security barrier whose rows only leakproof conditions read. Its tables then join like any others.
