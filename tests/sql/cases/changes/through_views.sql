@@ -123,3 +123,22 @@ INSERT INTO members VALUES ('ANN', true, 2) ON CONFLICT (lower(address)) WHERE i
 = INSERT 0 1
 INSERT INTO members VALUES ('ANN', true, 2) ON CONFLICT (lower(mail)) WHERE is_active DO NOTHING;
 ! 42703
+-- A view's default for a generated column stops only an insert.
+CREATE TABLE doubled (a int, b int GENERATED ALWAYS AS (a * 2) STORED);
+= CREATE TABLE
+CREATE VIEW doubled_view AS TABLE doubled;
+= CREATE VIEW
+ALTER VIEW doubled_view ALTER b SET DEFAULT 1;
+= ALTER VIEW
+INSERT INTO doubled VALUES (1), (2);
+= INSERT 0 2
+INSERT INTO doubled_view VALUES (3);
+! 428C9
+UPDATE doubled_view SET a = 5 WHERE a = 1 RETURNING *;
+: a integer | b integer
+| 5 | 10
+= UPDATE 1
+DELETE FROM doubled_view WHERE a = 2 RETURNING *;
+: a integer | b integer
+| 2 | 4
+= DELETE 1

@@ -248,3 +248,26 @@ SELECT pg_has_role('r_ann', 'r_team', 'member');
 | f
 DROP ROLE r_ann, r_bob, r_boss, r_root, r_team;
 = DROP ROLE
+-- The older spellings with GROUP.
+RESET SESSION AUTHORIZATION;
+= RESET
+CREATE USER crew_cook;
+= CREATE ROLE
+CREATE USER crew_pilot;
+= CREATE ROLE
+CREATE GROUP crew USER crew_cook;
+= CREATE ROLE
+CREATE USER crew_guest IN GROUP crew;
+= CREATE ROLE
+ALTER GROUP crew ADD USER crew_pilot;
+= ALTER ROLE
+ALTER GROUP crew DROP USER crew_cook;
+= ALTER ROLE
+ALTER GROUP crew RENAME TO crew_old;
+= ALTER ROLE
+SELECT member::regrole::text FROM pg_auth_members WHERE roleid = 'crew_old'::regrole ORDER BY 1;
+: member text
+| crew_guest
+| crew_pilot
+DROP ROLE crew_old, crew_cook, crew_pilot, crew_guest;
+= DROP ROLE

@@ -29,6 +29,8 @@ pub enum RoleStatement {
     },
     /// GRANT or REVOKE of roles.
     Membership(Vec<RoleName>, MemberOptions, Granting),
+    /// ALTER GROUP with ADD USER or DROP USER, which does the same.
+    Group(RoleName, Granting),
     /// GRANT or REVOKE of privileges. `None` stands for ALL.
     Privileges(Option<Privileges>, GrantTarget, Granting),
     /// The same if some privileges have lists of columns.
@@ -147,6 +149,7 @@ impl RoleStatement {
             RoleStatement::Create(..) => "CREATE ROLE",
             RoleStatement::Alter(..)
             | RoleStatement::Setting { .. }
+            | RoleStatement::Group(..)
             | RoleStatement::Rename(..) => "ALTER ROLE",
             RoleStatement::DatabaseSetting(..) | RoleStatement::DatabaseLimits(..) => {
                 "ALTER DATABASE"
@@ -206,6 +209,8 @@ impl Reader<'_> {
             self.create_role(is_user).map_err(without_token)?
         } else if self.take("alter role") || self.take("alter user") {
             self.alter_role().map_err(without_token)?
+        } else if self.take("alter group") {
+            self.alter_group()?
         } else if self.take("drop role") || self.take("drop user") || self.take("drop group") {
             RoleStatement::Drop {
                 is_optional: self.take("if exists"),
@@ -272,6 +277,23 @@ impl Reader<'_> {
         }
     }
 
+    /// The older spelling of GRANT, REVOKE and ALTER ROLE ... RENAME.
+    fn alter_group(&mut self) -> Result<RoleStatement> {
+        let name = self.identifier()?;
+        if self.take("rename to") {
+            return Ok(RoleStatement::Rename(name, self.identifier()?));
+        }
+        let is_revoke = self.expect_choice([("add user", false), ("drop user", true)])?;
+        let how = Granting {
+            is_revoke,
+            grantees: self.comma_separated(Self::role_name)?,
+            grantor: None,
+            is_option: false,
+            cascade: false,
+        };
+        Ok(RoleStatement::Group(RoleName::Named(name), how))
+    }
+
     fn role_options(&mut self, is_new: bool) -> Result<RoleOptions> {
         let mut options = RoleOptions::default();
         self.take("with");
@@ -301,12 +323,12 @@ impl Reader<'_> {
             }
         }
         let lists = [
-            ("in role", &mut options.member_of),
-            ("role", &mut options.members),
-            ("admin", &mut options.admins),
+            (&["in role", "in group"][..], &mut options.member_of),
+            (&["role", "user"][..], &mut options.members),
+            (&["admin"][..], &mut options.admins),
         ];
         for (words, list) in lists {
-            if is_new && self.take(words) {
+            if is_new && self.take_any(words).is_some() {
                 return Ok(list
                     .replace(self.comma_separated(Self::role_name)?)
                     .is_none());
@@ -332,7 +354,7 @@ impl Reader<'_> {
         if self.take("valid until") {
             return Ok(options.valid_until.replace(self.string()?).is_none());
         }
-        self.refuse(&["replication", "unencrypted", "sysid", "in group"])?;
+        self.refuse(&["replication", "unencrypted", "sysid"])?;
         Ok(self.take("noreplication"))
     }
 

@@ -13,6 +13,7 @@ use aurora_sql_catalog::{
     CheckOption, ColumnDefault, FullName, Guarded, Object, SqlColumn, SqlTable, Used,
 };
 use aurora_sql_plan::{Action, Change, ChangeKind, Expr, Plan, Slot, SlotSet};
+use aurora_sql_syntax::tables::TriggerEvent;
 use aurora_sql_syntax::{Privileges, mysql, name_of, parse_query, refuse};
 use sqlparser::ast;
 
@@ -250,7 +251,11 @@ impl Binder<'_> {
         if flat.scans.len() > 1 {
             self.choose_joined_table(object, &mut flat, &columns, needs.end - 1)?;
         }
-        let table = self.with_view_defaults(&flat)?;
+        let inserts = events
+            .iter()
+            .flatten()
+            .any(|of| *of == TriggerEvent::Insert);
+        let table = self.with_view_defaults(&flat, inserts)?;
         let mut layers = vec![(first_need, columns.iter().map(|of| of.slot).collect())];
         layers.extend(self.scanned.extract_if(.., |of| needs.contains(&of.0)));
         self.changed_view = Some(ChangedView {
@@ -307,7 +312,7 @@ impl Binder<'_> {
     }
 
     /// The table below a view, with the defaults of the views in place of its own. The outermost view decides.
-    fn with_view_defaults(&self, flat: &Flat) -> Result<Arc<SqlTable>> {
+    fn with_view_defaults(&self, flat: &Flat, inserts: bool) -> Result<Arc<SqlTable>> {
         let table = &flat.scans[0].table;
         if self.view_defaults.is_empty() {
             return Ok(table.clone());
@@ -319,7 +324,10 @@ impl Binder<'_> {
                 .map(|position| &mut columns[position])
             {
                 if column.generation.is_some() || column.is_always_numbered() == Some(true) {
-                    return generated_always(column, false);
+                    if inserts {
+                        return generated_always(column, false);
+                    }
+                    continue;
                 }
                 column.default = ColumnDefault::Expression(text.clone());
             }

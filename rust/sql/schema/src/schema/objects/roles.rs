@@ -26,6 +26,9 @@ impl Ddl<'_> {
             RoleStatement::Drop { names, is_optional } => names
                 .iter()
                 .try_for_each(|name| self.drop_role(name, *is_optional)),
+            RoleStatement::Group(role, how) => {
+                self.change_members(role, aurora_sql_syntax::MemberOptions::default(), how)
+            }
             RoleStatement::Membership(roles, options, how) => roles
                 .iter()
                 .try_for_each(|role| self.change_members(role, *options, how)),
