@@ -59,6 +59,9 @@ pub mod note {
     /// The check was declared with NO INHERIT.
     pub const NO_INHERIT: &str = "no inherit";
 
+    /// The check was declared NOT ENFORCED. It is NOT VALID, and the engine has a condition that every row passes.
+    pub const NOT_ENFORCED: &str = "not enforced";
+
     const EXPRESSION: &str = "expression";
 
     /// Whether the note with this label is the text of an expression on the rows.

@@ -1,4 +1,6 @@
-//! The names of NOT NULL constraints. The engine knows only whether a column takes null.
+//! NOT NULL constraints. The engine knows only whether a column takes null.
+//!
+//! The column of one that is NOT VALID still does, and a hidden check rejects the new nulls.
 
 use aurora_datum::Domain;
 use aurora_engine::Table;
@@ -6,14 +8,32 @@ use rustc_hash::FxHashSet;
 
 use super::members::{column_subject, has_key, is_unique_constraint, key_name, note};
 use super::names::{generated_name, short_name};
+use crate::error::NOT_NULL_CHECK_PREFIX;
 
 /// The NOT NULL constraint of a column.
 pub struct NotNull {
     pub position: usize,
     pub name: String,
+    pub is_valid: bool,
 }
 
 impl NotNull {
+    /// The name of the hidden check for the column at this position.
+    pub fn check_name(table: &Table, position: usize) -> String {
+        let id = table.schema.columns()[position].id;
+        format!("{NOT_NULL_CHECK_PREFIX}{id}")
+    }
+
+    /// The id of the column, if this is the name of such a check.
+    pub fn checked_column(check: &str) -> Option<u16> {
+        check.strip_prefix(NOT_NULL_CHECK_PREFIX)?.parse().ok()
+    }
+
+    pub fn has_check(table: &Table, position: usize) -> bool {
+        let id = table.schema.columns()[position].id;
+        (table.checks.iter()).any(|of| NotNull::checked_column(&of.name) == Some(id))
+    }
+
     /// Those of a table, in the order of its columns.
     pub fn all_of(table: &Table) -> Vec<NotNull> {
         let columns = table.schema.columns();
@@ -25,7 +45,8 @@ impl NotNull {
                 .filter(|name| !has_other_constraint(table, name))
         };
         let all = (0..columns.len()).filter(|at| {
-            !columns[*at].nullable && table.declaration(*at).is_none_or(|of| !of.hidden)
+            (!columns[*at].nullable || NotNull::has_check(table, *at))
+                && table.declaration(*at).is_none_or(|of| !of.hidden)
         });
         let all = Vec::from_iter(all.map(|at| (at, noted(at))));
         let mut taken = FxHashSet::from_iter(all.iter().filter_map(|of| of.1.map(str::to_owned)));
@@ -37,7 +58,11 @@ impl NotNull {
             };
             let name = noted.map_or_else(implied, str::to_owned);
             taken.insert(name.clone());
-            NotNull { position, name }
+            NotNull {
+                position,
+                name,
+                is_valid: !columns[position].nullable,
+            }
         });
         named.collect()
     }

@@ -13,6 +13,7 @@ use super::members::{
     has_key, included_columns, is_unique_constraint, key_name, note, position_of_id, primary_index,
     primary_key, visible_indexes,
 };
+use super::not_null::NotNull;
 use super::user_types::is_domain_check;
 
 /// The label of a partitioned table's strategy. The parts of its key are noted as an index's expressions are.
@@ -33,9 +34,12 @@ pub const NO_ROWS_CHECK: &str = "aurora.partitioned";
 /// Its values are texts in the default styles, or null.
 pub type StoredBound = PartitionBound<Option<String>>;
 
-/// Whether the catalog hides a check, because it enforces a domain or a partition's bound.
+/// Whether the catalog hides a check, because it enforces a domain, a partition's bound or a NOT NULL.
 pub fn is_hidden_check(name: &str) -> bool {
-    is_domain_check(name) || name == BOUND_CHECK || name == NO_ROWS_CHECK
+    is_domain_check(name)
+        || name == BOUND_CHECK
+        || name == NO_ROWS_CHECK
+        || NotNull::checked_column(name).is_some()
 }
 
 pub fn strategy_of(table: &Table) -> Option<Strategy> {

@@ -126,6 +126,9 @@ fn cluster_state(error: &ClusterError) -> SqlState {
     }
 }
 
+/// Begins the name of the hidden check that stands for a NOT NULL constraint until it is valid.
+pub(crate) const NOT_NULL_CHECK_PREFIX: &str = "aurora.not_null.";
+
 fn engine_state(error: &EngineError) -> SqlState {
     use EngineError as E;
     match error {
@@ -142,6 +145,9 @@ fn engine_state(error: &EngineError) -> SqlState {
         E::ExclusionViolation { .. } => SqlState::EXCLUSION_VIOLATION,
         E::DuplicateKey { .. } | E::LoadDuplicate { .. } | E::LoadRepeat { .. } => {
             SqlState::UNIQUE_VIOLATION
+        }
+        E::CheckViolation { constraint, .. } if constraint.starts_with(NOT_NULL_CHECK_PREFIX) => {
+            SqlState::NOT_NULL_VIOLATION
         }
         E::CheckViolation { fault: None, .. } => SqlState::CHECK_VIOLATION,
         E::ParentMissing { .. } | E::ParentReferenced { .. } => SqlState::FOREIGN_KEY_VIOLATION,

@@ -143,7 +143,17 @@ impl Ddl<'_> {
             TableAction::AlterConstraint(name, given) => {
                 let mut table = alteration()?;
                 table.check_constraint_is_own(name)?;
-                table.alter_constraint(name, timing(given.as_ref())?)
+                // Every foreign key is enforced already, and that word alone leaves the timing as it is.
+                let is_only_enforced =
+                    given.is_some_and(|of| of.deferrable.is_none() && of.initially.is_none());
+                let given = given.map(|of| ast::ConstraintCharacteristics {
+                    enforced: None,
+                    ..of
+                });
+                match is_only_enforced {
+                    true => table.check_is_foreign_key(&table.member(name)),
+                    false => table.alter_constraint(name, timing(given.as_ref())?),
+                }
             }
             TableAction::DropExpression(column, if_exists) => {
                 let table = alteration()?.table;
@@ -200,7 +210,9 @@ impl Ddl<'_> {
         let Ok(Some(Found::Table(table))) = self.find(ObjectKind::Table, &alter.name) else {
             return Ok(false);
         };
-        if table.is_partitioned {
+        let changes_column =
+            |name: &String| NotNull::named(&table, name).is_some_and(|of| !of.is_valid);
+        if table.is_partitioned || names.iter().any(changes_column) {
             return Ok(false);
         }
         for name in names {
@@ -353,6 +365,10 @@ impl Alteration<'_> {
                 )?;
                 self.reload()
             }),
+            Action::AlterColumn {
+                column_name,
+                op: AlterColumnOperation::SetNotNull,
+            } if clauses.is_not_valid => self.forbid_new_nulls(self.position_of(column_name)?),
             Action::AlterColumn { column_name, op } => self.act_on_column(column_name, op),
             Action::AddConstraint { constraint, .. } => match constraint {
                 ast::TableConstraint::PrimaryKeyUsingIndex(using) => self.adopt_index(using, true),
@@ -550,6 +566,7 @@ impl Alteration<'_> {
             Kind::PrimaryKey if !key.is_empty() => return Err(second_primary_key(table.name())),
             Kind::PrimaryKey => {
                 let (key, orders_rows) = ddl.key_positions(&table.columns, constraint)?;
+                self.check_valid_not_nulls(&key)?;
                 if !orders_rows || table.table().is_partitioned {
                     for column in key
                         .iter()
@@ -572,12 +589,9 @@ impl Alteration<'_> {
             Kind::Unique | Kind::Exclusion(_) => {
                 return self.add_unique(&target, constraint, names);
             }
-            Kind::Check(expr) => NewConstraint::Check(ddl.check_spec(
-                &target,
-                constraint.name.clone(),
-                expr,
-                &mut names,
-            )?),
+            Kind::Check(expr) => {
+                NewConstraint::Check(ddl.check_spec(&target, constraint, expr, &mut names)?)
+            }
             Kind::ForeignKey(foreign) => NewConstraint::Reference(ddl.reference_spec(
                 (&target, &index_specs(table.table())),
                 constraint,
@@ -585,7 +599,11 @@ impl Alteration<'_> {
                 &mut names,
             )?),
         };
-        self.add_rule(&rule, &constraint.clauses, names)
+        let clauses = Clauses {
+            is_not_valid: constraint.clauses.is_not_valid || !constraint.is_enforced,
+            ..constraint.clauses.clone()
+        };
+        self.add_rule(&rule, &clauses, names)
     }
 
     fn add_unique(

@@ -121,10 +121,17 @@ impl Alteration<'_> {
         let column = self.table.columns[position].clone();
         match action {
             Action::SetNotNull if column.nullable => {
+                self.drop_not_null_check(position)?;
                 self.forbid_null(&column.name, "update those rows first")
             }
-            Action::DropNotNull if !column.nullable => self.allow_null(position, column),
-            Action::SetNotNull | Action::DropNotNull => Ok(()),
+            Action::SetNotNull => Ok(()),
+            Action::DropNotNull => {
+                self.drop_not_null_check(position)?;
+                match column.nullable {
+                    true => Ok(()),
+                    false => self.allow_null(position, column),
+                }
+            }
             Action::SetDefault { value } => {
                 self.set_default(position, self.ddl.default(value, &column)?)?;
                 self.ddl
@@ -143,7 +150,11 @@ impl Alteration<'_> {
                 had_set: _,
             } => {
                 self.drop_domain_checks(position)?;
+                let had_check = self.drop_not_null_check(position)?;
                 self.retype(position, data_type, using.as_ref())?;
+                if had_check {
+                    self.forbid_new_nulls(self.position_of(ident)?)?;
+                }
                 self.enforce_type(&column.name)
             }
             Action::AddGenerated {

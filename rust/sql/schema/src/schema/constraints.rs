@@ -2,6 +2,7 @@
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{CheckSpec, IndexSpec, Timing};
+use aurora_scan::expr::{Expr, Literal};
 use aurora_sql_catalog::{SqlColumn, SqlTable, note, tuning, visible_column};
 use aurora_sql_syntax::error::{fail, syntax_error};
 use aurora_sql_syntax::tables::Clauses;
@@ -24,6 +25,8 @@ pub(super) struct Constraint<'t> {
     pub included: Vec<ast::Ident>,
     /// NULLS NOT DISTINCT.
     pub nulls_equal: bool,
+    /// Only a check can lack this.
+    pub is_enforced: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -106,6 +109,7 @@ impl<'t> Constraint<'t> {
             clauses: Clauses::default(),
             included: Vec::new(),
             nulls_equal: false,
+            is_enforced: true,
         }
     }
 
@@ -162,12 +166,10 @@ impl<'t> Constraint<'t> {
             no_inherit: _,
             enforced,
         } = check;
-        refuse(&[(*enforced == Some(false), "NOT ENFORCED")])?;
-        Ok(Constraint::new(
-            name.as_ref(),
-            Vec::new(),
-            Kind::Check(expr),
-        ))
+        Ok(Constraint {
+            is_enforced: *enforced != Some(false),
+            ..Constraint::new(name.as_ref(), Vec::new(), Kind::Check(expr))
+        })
     }
 
     fn foreign_key(key: &'t ast::ForeignKeyConstraint) -> Result<Constraint<'t>> {
@@ -204,7 +206,10 @@ pub(super) fn timing(characteristics: Option<&ast::ConstraintCharacteristics>) -
         return Ok(Timing::Immediate);
     };
     refuse(&[
-        (*enforced == Some(false), "NOT ENFORCED"),
+        (
+            *enforced == Some(false),
+            "NOT ENFORCED on anything but a check",
+        ),
         (enforced.is_some(), "ENFORCED on this kind of constraint"),
     ])?;
     match (deferrable, initially) {
@@ -371,7 +376,7 @@ impl Ddl<'_> {
     pub(super) fn check_spec(
         &self,
         table: &Target<'_>,
-        name: Option<String>,
+        constraint: &Constraint<'_>,
         expr: &ast::Expr,
         names: &mut Names<'_>,
     ) -> Result<CheckSpec> {
@@ -382,13 +387,21 @@ impl Ddl<'_> {
             .or_else(|| self.varying_check(table.columns, &bound, slots))
             .ok_or_else(|| unstorable(expr, "a CHECK constraint"))?;
         let read = bound.slots();
-        let columns = if read.len() == 1 {
-            table.names(read)
-        } else {
-            Vec::new()
-        };
-        let name = names.claim(name, &columns, "check")?;
+        let columns = table.names(read.iter().copied().filter(|at| *at < table.columns.len()));
+        let labels = if read.len() == 1 { &columns[..] } else { &[] };
+        let name = names.claim(constraint.name.clone(), labels, "check")?;
         names.note(&name, note::CONDITION, self.stored_text(table, expr)?);
+        if !constraint.is_enforced {
+            self.allow_format_17()?;
+            names.note(&name, note::NOT_ENFORCED, String::new());
+            names.note(&name, aurora_engine::NOT_VALID, String::new());
+            // It names the columns, so that it goes with them.
+            let tests = columns
+                .iter()
+                .map(|name| Expr::IsNull(Expr::column(*name).into()));
+            let condition = tests.fold(Expr::Literal(Literal::Bool(true)), Expr::or);
+            return Ok(CheckSpec { name, condition });
+        }
         if is_varying {
             names.note(&name, aurora_engine::VARYING, String::new());
         }

@@ -258,7 +258,7 @@ impl Ddl<'_> {
                     indexes.push(self.unique_spec(&table, constraint, names)?)
                 }
                 Kind::Check(expr) => {
-                    let check = self.check_spec(&table, constraint.name.clone(), expr, names)?;
+                    let check = self.check_spec(&table, constraint, expr, names)?;
                     if constraint.clauses.is_no_inherit {
                         names.note(&check.name, note::NO_INHERIT, String::new());
                     }

@@ -331,7 +331,11 @@ pub fn constraint_definition(directory: &Directory, oid: u32, style: Style) -> O
         (of.state.is_no_inherit, " NO INHERIT"),
         (of.timing != Timing::Immediate, " DEFERRABLE"),
         (of.timing == Timing::Deferred, " INITIALLY DEFERRED"),
-        (of.state.is_not_valid, " NOT VALID"),
+        (of.state.is_not_enforced, " NOT ENFORCED"),
+        (
+            of.state.is_not_valid && !of.state.is_not_enforced,
+            " NOT VALID",
+        ),
     ];
     Some(
         text + &String::from_iter(

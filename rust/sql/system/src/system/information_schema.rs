@@ -68,7 +68,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          table_name:name constraint_type:varchar is_deferrable:varchar initially_deferred:varchar enforced:varchar \
          nulls_distinct:varchar",
         |d| constraints(d).filter(|(_, table, _)| Viewer::of(d).may_change(table)).map(|(name, table, of)| named(&name, named(&table.name, row![
-            kind_words(&of.kind), yes(of.timing != Timing::Immediate), yes(of.timing == Timing::Deferred), yes(true),
+            kind_words(&of.kind), yes(of.timing != Timing::Immediate), yes(of.timing == Timing::Deferred), yes(!of.state.is_not_enforced),
             matches!(of.kind, ConstraintKind::Unique).then(|| yes(!has_equal_nulls(d, of))),
         ]))).collect()),
     relation(FIRST + 6, "key_column_usage",

@@ -91,8 +91,8 @@ pub use system_columns::is_system_column;
 pub use types::default_class_name;
 pub use valueless_types::oid_of as valueless_type_oid;
 pub use violations::{
-    HIDDEN, about_table, check_violation, contains_nulls, failing_row, in_postgres_words,
-    not_null_violation,
+    HIDDEN, about_table, check_violation, contains_nulls, engine_check_violation, failing_row,
+    in_postgres_words, not_null_violation,
 };
 
 use directory::BuiltIn;

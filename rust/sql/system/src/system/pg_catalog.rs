@@ -399,7 +399,7 @@ fn constraints(d: &Directory) -> Rows {
             letter,
             of.timing != Timing::Immediate,
             of.timing == Timing::Deferred,
-            true,
+            !of.state.is_not_enforced,
             !of.state.is_not_valid,
             of.table,
             0,

@@ -3,11 +3,12 @@
 use aurora_datum::{
     Coercion, Context, Datum, Error, Field, Modifier, SqlState, apply_modifier, quoted, truncated,
 };
-use aurora_engine::{DisplayCell, EngineError, ReferenceAction};
+use aurora_engine::{DisplayCell, EngineError, ReferenceAction, Table};
 use aurora_page::ValueError;
 use aurora_sql_catalog::partitions::BOUND_CHECK;
 use aurora_sql_catalog::{
-    FullName, constraint_name, generated_name, has_key, key_name, short_name,
+    FullName, NotNull, column_with_id, constraint_name, generated_name, has_key, key_name,
+    short_name,
 };
 use aurora_sql_syntax::overloads::without_marks;
 
@@ -66,6 +67,14 @@ pub fn check_violation(table: &str, constraint: &str) -> Error {
         format!("new row for relation \"{name}\" violates check constraint \"{constraint}\"");
     about_table(Error::new(SqlState::CHECK_VIOLATION, message), table)
         .with(Field::Constraint, constraint)
+}
+
+/// The same for a check of the engine, which may stand for a NOT NULL constraint.
+pub fn engine_check_violation(table: &Table, check: &str) -> Error {
+    match NotNull::checked_column(check).and_then(|id| column_with_id(table, id)) {
+        Some(column) => not_null_violation(&table.name, &column.name),
+        None => check_violation(&table.name, check),
+    }
 }
 
 /// Adds PostgreSQL's message and fields to an error that the engine has caused. Its displayed text stays.
@@ -181,7 +190,10 @@ impl Directory {
                     .iter()
                     .filter(|cell| self.column_of(table, cell).is_some());
                 let texts = Vec::from_iter(visible.map(|cell| self.cell_text(table, cell)));
-                let error = check_violation(table, constraint);
+                let error = match self.table(table) {
+                    Some((_, table)) => engine_check_violation(table, constraint),
+                    None => check_violation(table, constraint),
+                };
                 match texts.is_empty() {
                     true => error,
                     false => error.with_detail(failing_row(texts.into_iter())),

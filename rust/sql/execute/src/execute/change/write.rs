@@ -10,7 +10,7 @@ use aurora_sql_catalog::{Authority, Guarded, SqlTable};
 use aurora_sql_syntax::Privileges;
 use aurora_sql_system::client::{Counted, Event};
 use aurora_sql_system::settings::Settings;
-use aurora_sql_system::{check_violation, failing_row, not_null_violation};
+use aurora_sql_system::{engine_check_violation, failing_row, not_null_violation};
 
 use crate::execute::env::Env;
 
@@ -221,7 +221,7 @@ pub(crate) fn check_row(table: &SqlTable, row: &[Value]) -> Result<()> {
     let Some(check) = table.table().checks.iter().find(is_violated) else {
         return Ok(());
     };
-    Err(check_violation(table.name(), &check.name))
+    Err(engine_check_violation(table.table(), &check.name))
 }
 
 /// Inserts rows with one request for their locks. If any is refused, they go one by one, which finds the first bad row.

@@ -194,6 +194,7 @@ impl Ddl<'_> {
             sequence,
             always,
         )?;
+        self.pass_down_identities(table.table())?;
         self.restore_serial(table.name(), name)
     }
 
@@ -396,6 +397,26 @@ impl Ddl<'_> {
         Ok((position, sequence))
     }
 
+    /// Whether a column is an identity, and does not have its sequence from a partitioned table.
+    pub(in crate::schema) fn owns_identity(&self, table: &Arc<Table>, name: &str) -> Result<bool> {
+        Ok(match self.identity(table, name)? {
+            (position, Some(Found::Object(sequence))) => {
+                matches!(sequence.body, ObjectBody::Sequence(_, owner) if owner == Some(owning_column(table, position)))
+            }
+            (_, counter) => counter.is_some(),
+        })
+    }
+
+    fn check_identity_is_own(&self, table: &Arc<Table>, name: &str) -> Result<()> {
+        match parent_id(table).is_none() || self.owns_identity(table, name)? {
+            true => Ok(()),
+            false => fail(
+                SqlState::INVALID_TABLE_DEFINITION,
+                "cannot change identity column of a partition; change that of the parent",
+            ),
+        }
+    }
+
     pub(super) fn alter_identity(
         &self,
         found: &Found,
@@ -406,6 +427,7 @@ impl Ddl<'_> {
         let Found::Table(table) = found else {
             return Ok(());
         };
+        self.check_identity_is_own(table, name)?;
         let (position, Some(sequence)) = self.identity(table, name)? else {
             return no_identity(name);
         };
@@ -415,12 +437,9 @@ impl Ddl<'_> {
         };
         // The new options may have given the column a sequence of its own.
         if let (_, Some(Found::Object(_))) = self.identity(table, name)? {
-            return self.annotate(
-                &table.name,
-                subject,
-                note::GENERATED,
-                Some(generated_note(always)),
-            );
+            let text = Some(generated_note(always));
+            self.annotate(&table.name, subject, note::GENERATED, text)?;
+            return self.pass_down_identities(table);
         }
         let start = self
             .table(&table.name)?
@@ -443,11 +462,13 @@ impl Ddl<'_> {
         let Found::Table(table) = found else {
             return Ok(());
         };
+        self.check_identity_is_own(table, name)?;
         let mut items = vec![Item::Default(table.name.clone(), name.to_owned())];
         match self.identity(table, name)? {
             (position, Some(Found::Object(sequence))) => {
                 items.push(Item::Object(sequence.oid));
                 self.annotate_column(table, position, note::GENERATED, None)?;
+                self.pass_down_identities(table)?;
             }
             (_, Some(_)) => {}
             (_, None) if is_optional => return Ok(()),
@@ -468,7 +489,7 @@ fn check_new_identity(column: &SqlColumn) -> Result<()> {
     fail(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
 }
 
-fn generated_note(always: bool) -> String {
+pub(in crate::schema) fn generated_note(always: bool) -> String {
     if always { note::ALWAYS } else { "" }.to_owned()
 }
 

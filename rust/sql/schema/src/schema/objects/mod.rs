@@ -50,6 +50,7 @@ pub(super) use comment::not_a_table;
 pub(super) use dependents::{check_row_type_unused, has_dependents, has_dependents_besides};
 pub(super) use dropping::still_needed;
 pub(super) use find::{Found, Wanted};
+pub(super) use identity::generated_note;
 pub(super) use item::Item;
 pub use kept_roles::KeptRoles;
 pub(super) use sequences::no_column;

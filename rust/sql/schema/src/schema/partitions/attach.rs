@@ -10,14 +10,15 @@ use aurora_sql_catalog::partitions::{
     BOUND, BOUND_CHECK, GENERATION, Member, MemberKind, PARENT, bound_note, parent_id,
 };
 use aurora_sql_catalog::{
-    Catalog, SqlColumn, SqlTable, constraint_name, short_name, visible_column,
+    Catalog, NotNull, SqlColumn, SqlTable, constraint_name, short_name, visible_column,
 };
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::tables::{AlterTable, Element, PartitionBound, TableAction};
 use aurora_sql_syntax::{ObjectKind, name_of};
-use aurora_sql_system::{about_table, named_text};
+use aurora_sql_system::about_table;
 use sqlparser::ast::{self, ColumnOption};
 
+use super::defaults::check_no_identity;
 use crate::schema::Ddl;
 use crate::schema::objects::{Found, no_column};
 use crate::schema::tables::declares_not_null;
@@ -89,6 +90,15 @@ impl Ddl<'_> {
             .likeness(parent, &["constraints", "defaults", "generated"])?
             .elements()?;
         let is_default = |of: &ast::ColumnOptionDef| matches!(of.option, ColumnOption::Default(_));
+        let is_computed = |of: &ast::ColumnOptionDef| {
+            matches!(
+                of.option,
+                ColumnOption::Generated {
+                    generation_expr: Some(_),
+                    ..
+                }
+            )
+        };
         let check_name = |element: &Element| match element {
             Element::Constraint(constraint, _) => match &**constraint {
                 ast::TableConstraint::Check(check) => check.name.as_ref().map(name_of),
@@ -125,6 +135,7 @@ impl Ddl<'_> {
             });
             let options = &mut inherited.ok_or_else(|| no_column(&name))?.options;
             options.retain(|of| !is_default(of) || !own.options.iter().any(is_default));
+            options.retain(|of| !is_computed(of) || !own.options.iter().any(is_computed));
             options.extend(own.options.iter().cloned());
         }
         Ok(elements)
@@ -163,6 +174,7 @@ impl Ddl<'_> {
                 "a partition and its table must both be temporary, or both be permanent",
             );
         }
+        check_no_identity(&table)?;
         check_columns(parent, &table)?;
         check_checks(parent.table(), table.table())?;
         self.allow_format_13()?;
@@ -179,6 +191,7 @@ impl Ddl<'_> {
             Some("partition constraint of relation \"{}\" is violated by some row"),
         )?;
 
+        self.follow_identities(Some(parent), name)?;
         self.inherit_triggers(parent.table(), name)?;
         self.inherit(parent.table(), &Member::all_of(parent.table()), name)?;
         self.note_new_partitions(parent.name(), Some(name))
@@ -214,6 +227,7 @@ impl Ddl<'_> {
         self.annotate(&name, Subject::Table, PARENT, None)?;
         self.annotate(&name, Subject::Table, BOUND, None)?;
         self.enforce_bounds(&name, None)?;
+        self.follow_identities(None, &name)?;
         self.drop_inherited_triggers(parent.table(), &name)?;
         self.note_new_partitions(parent.name(), None)
     }
@@ -352,10 +366,22 @@ fn check_columns(parent: &SqlTable, table: &SqlTable) -> Result<()> {
                 format!("child table \"{shown}\" has different collation for column \"{name}\""),
             );
         }
-        if own.nullable && !column.nullable {
-            return mismatch(format!(
-                "column \"{name}\" in child table must be marked NOT NULL"
-            ));
+        match [parent, table].map(|of| NotNull::of_column(of.table(), name)) {
+            [Some(_), None] => {
+                return mismatch(format!(
+                    "column \"{name}\" in child table must be marked NOT NULL"
+                ));
+            }
+            [Some(needed), Some(own)] if needed.is_valid && !own.is_valid => {
+                return fail(
+                    SqlState::INVALID_OBJECT_DEFINITION,
+                    format!(
+                        "constraint \"{}\" of table \"{shown}\" is NOT VALID; validate it first",
+                        own.name
+                    ),
+                );
+            }
+            _ => {}
         }
         if own.generation.is_some() != column.generation.is_some() {
             return mismatch(format!(
@@ -367,10 +393,12 @@ fn check_columns(parent: &SqlTable, table: &SqlTable) -> Result<()> {
                 "column \"{name}\" must be STORED in both tables, or VIRTUAL in both"
             ));
         }
-        let text = |of: &SqlTable, column: &SqlColumn| {
-            (column.generation.as_ref()).map(|generation| named_text(of.table(), &generation.text))
+        let expression = |of: &SqlTable| {
+            let (position, table) = (visible_column(&of.columns, name)?, of.table());
+            let generated = table.generated.iter().find(|of| of.position == position)?;
+            Some(generated.expr.expr().with_names(&table.schema).to_string())
         };
-        if own.is_virtual && text(table, own) != text(parent, column) {
+        if own.is_virtual && expression(table) != expression(parent) {
             return Err(own_virtual_expression());
         }
     }

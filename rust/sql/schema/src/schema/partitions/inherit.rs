@@ -2,7 +2,6 @@
 
 use aurora_datum::{Error, Result, SqlState, quoted};
 use aurora_engine::{SchemaChange, Table};
-use aurora_page::Column;
 use aurora_sql_catalog::partitions::{Member, MemberKind, counterpart, parent_id};
 use aurora_sql_catalog::{
     FullName, NotNull, SqlTable, column_with_id, constraint_name, primary_key, short_name,
@@ -10,10 +9,11 @@ use aurora_sql_catalog::{
 };
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::tables::{Clauses, Element};
-use aurora_sql_syntax::{ObjectKind, name_of, refuse};
+use aurora_sql_syntax::{ObjectKind, name_of, parse_expr, refuse};
 use aurora_sql_system::{Style, constraint_definition, index_body};
 use sqlparser::ast::{self, AlterColumnOperation as Op, AlterTableOperation as Action};
 
+use super::defaults::identity_default;
 use super::key::check_constraints;
 use super::qualified;
 use crate::schema::Ddl;
@@ -26,7 +26,13 @@ impl Ddl<'_> {
         let directory = self.directory()?;
         for member in members {
             let table = self.table(name)?.table().clone();
-            if member.counterpart_in(&table).is_some() {
+            if let Some(own) = member.counterpart_in(&table) {
+                if member.kind == MemberKind::ForeignKey
+                    && parent.definition.is_validated(&member.name)
+                {
+                    self.altering(self.table(name)?)
+                        .validate_constraint(&own.name)?;
+                }
                 continue;
             }
             let target = qualified(&table);
@@ -59,7 +65,7 @@ impl Ddl<'_> {
             };
             self.run_generated(&text).map_err(Error::without_position)?;
         }
-        Ok(())
+        self.check_defaults_of_keys(&parent.name, name)
     }
 
     /// Checks the members that a table has got since it had the definition `before`, and gives them to its partitions unless
@@ -149,10 +155,19 @@ impl Ddl<'_> {
         let elements = self
             .likeness(&[schema, name], &["defaults", "generated"])?
             .elements()?;
-        Ok(elements.into_iter().find_map(|element| match element {
+        let mut found = elements.into_iter().find_map(|element| match element {
             Element::Column(def, _) if name_of(&def.name) == column => Some(*def),
             _ => None,
-        }))
+        });
+        // The partition's rows need numbers before the column becomes an identity there too.
+        if let Some(def) = &mut found
+            && let Some(default) = identity_default(&*self.table(parent.name())?, column)
+        {
+            let option = ast::ColumnOption::Default(parse_expr(&default)?);
+            def.options
+                .push(ast::ColumnOptionDef { name: None, option });
+        }
+        Ok(found)
     }
 }
 
@@ -186,13 +201,44 @@ impl Alteration<'_> {
             return Ok(());
         }
         let before = self.table.table().clone();
-        if let Some(parent) = self.ddl.parent_table(&before)? {
+        let parent = self.ddl.parent_table(&before)?;
+        if let Some(parent) = &parent {
             self.check_not_inherited(action, &*self.ddl.table(&parent.name)?)?;
         }
-        if !before.is_partitioned {
-            return self.act(action, clauses);
+        match before.is_partitioned {
+            true => self.act_on_partitioned(action, clauses, is_only)?,
+            false => self.act(action, clauses)?,
         }
-        self.check_for_partitioned(action, clauses)?;
+        match action {
+            Action::AddColumn { .. }
+            | Action::AlterColumn {
+                op: Op::AddGenerated { .. },
+                ..
+            } => self.ddl.pass_down_identities(&before),
+            Action::AlterColumn {
+                op: Op::SetDefault { .. } | Op::DropDefault,
+                ..
+            } => {
+                if let Some(parent) = parent {
+                    self.ddl
+                        .check_defaults_of_keys(&parent.name, &before.name)?;
+                }
+                let partitions = self.ddl.lock_partitions(&before)?;
+                (partitions.iter())
+                    .try_for_each(|of| self.ddl.check_defaults_of_keys(&before.name, of.name()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn act_on_partitioned(
+        &mut self,
+        action: &Action,
+        clauses: &Clauses,
+        is_only: bool,
+    ) -> Result<()> {
+        let before = self.table.table().clone();
+        self.check_for_partitioned(action)?;
         if is_only
             && let Action::DropConstraint { name, .. } = action
             && has_check(&before, name)
@@ -266,15 +312,13 @@ impl Alteration<'_> {
         if !after.is_partitioned {
             return Ok(());
         }
-        let has_changed = |of: &&Column| {
-            column_with_id(before, of.id).is_some_and(|old| old.nullable != of.nullable)
-        };
-        for column in after
-            .schema
-            .columns()
-            .iter()
-            .filter(has_changed)
+        let validity =
+            |table: &Table, column: &str| NotNull::of_column(table, column).map(|of| of.is_valid);
+        let columns = after.schema.columns().iter();
+        let old = columns.filter(|of| column_with_id(before, of.id).is_some());
+        for column in old
             .map(|of| &*of.name)
+            .filter(|name| validity(before, name) != validity(after, name))
         {
             let new = NotNull::of_column(after, column);
             let op = if new.is_some() {
@@ -288,36 +332,36 @@ impl Alteration<'_> {
             };
             let clauses = Clauses {
                 not_null_name: new.as_ref().map(|of| of.name.clone()),
+                is_not_valid: new.as_ref().is_some_and(|of| !of.is_valid),
                 ..Clauses::default()
             };
             for partition in ddl.lock_partitions(after)? {
-                match NotNull::of_column(partition.table(), column) {
-                    Some(_) if new.is_some() => {
-                        ddl.mark_local_not_nulls(partition.table(), |own| own == column, true)?
+                let clauses = match (NotNull::of_column(partition.table(), column), &new) {
+                    (Some(own), Some(new)) => {
+                        if validity(before, column).is_none() {
+                            ddl.mark_local_not_nulls(partition.table(), |of| of == column, true)?;
+                        }
+                        if own.is_valid || !new.is_valid {
+                            continue;
+                        }
+                        // It becomes valid, and keeps its name.
+                        Clauses::default()
                     }
-                    Some(own) if own.is_local(partition.table()) => {}
-                    _ => aurora_sql_syntax::recurse(|| {
-                        ddl.altering(partition).act_downwards(&action, &clauses)
-                    })?,
-                }
+                    (Some(own), None) if own.is_local(partition.table()) => continue,
+                    _ => clauses.clone(),
+                };
+                aurora_sql_syntax::recurse(|| {
+                    ddl.altering(ddl.table(partition.name())?)
+                        .act_downwards(&action, &clauses)
+                })?;
             }
         }
         Ok(())
     }
 
-    fn check_for_partitioned(&self, action: &Action, clauses: &Clauses) -> Result<()> {
-        use ast::TableConstraint::{ForeignKey, PrimaryKeyUsingIndex, UniqueUsingIndex};
+    fn check_for_partitioned(&self, action: &Action) -> Result<()> {
+        use ast::TableConstraint::{PrimaryKeyUsingIndex, UniqueUsingIndex};
         match action {
-            Action::AddConstraint {
-                constraint: ForeignKey(_),
-                ..
-            } if clauses.is_not_valid => fail(
-                SqlState::WRONG_OBJECT_TYPE,
-                format!(
-                    "cannot add NOT VALID foreign key on partitioned table \"{}\"",
-                    self.table.short_name()
-                ),
-            ),
             Action::AddConstraint { constraint, .. } => refuse(&[(
                 matches!(constraint, PrimaryKeyUsingIndex(_) | UniqueUsingIndex(_)),
                 "USING INDEX on a partitioned table",
@@ -338,9 +382,10 @@ impl Alteration<'_> {
         self.reload()?;
         let partitions = self.ddl.lock_partitions(self.table.table())?;
         let has_no_null = |name: &str| {
-            partitions.iter().all(|of| {
-                visible_column(&of.columns, name).is_some_and(|at| !of.columns[at].nullable)
-            })
+            let validity =
+                |of: &SqlTable| NotNull::of_column(of.table(), name).map(|of| of.is_valid);
+            let needed = validity(&self.table);
+            partitions.iter().all(|of| validity(of) >= needed)
         };
         let is_allowed = match action {
             Action::AddConstraint {
@@ -412,8 +457,14 @@ impl Alteration<'_> {
                 column_name,
                 op: Op::DropNotNull,
             } => column(column_name)
-                .filter(|of| !of.nullable)
+                .filter(|of| NotNull::of_column(parent.table(), &of.name).is_some())
                 .map(|of| format!("column \"{}\" is marked NOT NULL in parent table", of.name)),
+            Action::AlterColumn {
+                op: Op::AddGenerated { .. },
+                ..
+            } => Some(
+                "cannot add identity to a column of a partition; add it to the parent".to_owned(),
+            ),
             Action::DropConstraint { name, .. } => origin(name)?.map(|_| {
                 format!(
                     "cannot drop inherited constraint \"{}\" of relation \"{}\"",

@@ -10,6 +10,7 @@
 
 mod attach;
 mod bounds;
+mod defaults;
 mod inherit;
 mod key;
 pub(super) mod references;

@@ -1,9 +1,10 @@
-//! The names of NOT NULL constraints.
+//! The names of NOT NULL constraints, and those that are NOT VALID.
 //!
 //! A table's definition has a name only if it differs from the one that the names of the table and the column imply.
 
 use aurora_datum::{Result, SqlState};
-use aurora_engine::Table;
+use aurora_engine::{CheckSpec, NewConstraint, SchemaChange, Table};
+use aurora_scan::expr::Expr;
 use aurora_sql_catalog::{NotNull, column_subject, has_other_constraint, note, short_name};
 use aurora_sql_syntax::error::{fail, syntax_error};
 use aurora_sql_syntax::name_of;
@@ -177,6 +178,53 @@ impl Ddl<'_> {
 }
 
 impl Alteration<'_> {
+    /// Adds a constraint that is NOT VALID, unless the column has one.
+    pub(in crate::schema) fn forbid_new_nulls(&mut self, position: usize) -> Result<()> {
+        let table = self.table.clone();
+        let column = &table.columns[position];
+        if !column.nullable || NotNull::has_check(table.table(), position) {
+            return Ok(());
+        }
+        self.ddl.allow_format_17()?;
+        let is_null = Expr::IsNull(Expr::column(&column.name).into());
+        let check = NewConstraint::Check(CheckSpec {
+            name: NotNull::check_name(table.table(), position),
+            condition: Expr::Not(is_null.into()),
+        });
+        let clauses = Clauses {
+            is_not_valid: true,
+            ..Clauses::default()
+        };
+        self.add_rule(&check, &clauses, self.ddl.names(table.name())?)
+    }
+
+    /// Drops the check of such a constraint, and says whether there was one. The constraint's name stays.
+    pub(in crate::schema) fn drop_not_null_check(&mut self, position: usize) -> Result<bool> {
+        let has_check = NotNull::has_check(self.table.table(), position);
+        if has_check {
+            let name = NotNull::check_name(self.table.table(), position);
+            self.apply(SchemaChange::DropConstraint(name))?;
+        }
+        Ok(has_check)
+    }
+
+    /// Refuses such a constraint on the columns of a new primary key.
+    pub(in crate::schema) fn check_valid_not_nulls(&self, key: &[usize]) -> Result<()> {
+        let table = self.table.table();
+        let mut all = NotNull::all_of(table).into_iter();
+        match all.find(|of| !of.is_valid && key.contains(&of.position)) {
+            None => Ok(()),
+            Some(of) => fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                format!(
+                    "cannot create primary key on column \"{}\"; validate its constraint \"{}\" first",
+                    of.column(table),
+                    of.name
+                ),
+            ),
+        }
+    }
+
     /// Follows an action that may have added a constraint.
     pub(in crate::schema) fn name_added_not_nulls(
         &mut self,
@@ -232,6 +280,10 @@ impl Alteration<'_> {
             return Ok(false);
         };
         let column = found.column(table.table());
+        let on_column = |op| Action::AlterColumn {
+            column_name: ast::Ident::with_quote('"', column),
+            op,
+        };
         match action {
             Action::DropConstraint { .. } => {
                 if self.is_identity(found.position) {
@@ -242,16 +294,17 @@ impl Alteration<'_> {
                         ),
                     );
                 }
-                let (column_name, op) = (
-                    ast::Ident::with_quote('"', column),
-                    AlterColumnOperation::DropNotNull,
-                );
                 self.act_on_tree(
-                    &Action::AlterColumn { column_name, op },
+                    &on_column(AlterColumnOperation::DropNotNull),
                     &Clauses::default(),
                     is_only,
                 )?
             }
+            Action::ValidateConstraint { .. } if !found.is_valid => self.act_on_tree(
+                &on_column(AlterColumnOperation::SetNotNull),
+                &Clauses::default(),
+                is_only,
+            )?,
             Action::RenameConstraint { new_name, .. } => {
                 self.rename_not_null(&found.name, column, &self.ddl.new_name(new_name)?, is_only)?
             }

@@ -200,6 +200,19 @@ impl Alteration<'_> {
         if table.definition.is_validated(name) {
             return Ok(());
         }
+        if table
+            .definition
+            .member_annotation(name, note::NOT_ENFORCED)
+            .is_some()
+        {
+            return fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                "cannot validate NOT ENFORCED constraint; drop it, and add it again",
+            );
+        }
+        if has_foreign_key(table, name) {
+            (self.ddl).each_counterpart(table, name, &|of, own| of.validate_constraint(own))?;
+        }
         parts_of(table, name)
             .iter()
             .try_for_each(|part| self.validate_constraint(part))?;
@@ -214,8 +227,13 @@ impl Alteration<'_> {
             .each_counterpart(self.table.table(), name, &|mut partition, own| {
                 partition.alter_constraint(own, timing)
             })?;
+        self.check_is_foreign_key(name)?;
+        self.apply(SchemaChange::SetTiming(name.to_owned(), timing))
+    }
+
+    pub fn check_is_foreign_key(&self, name: &str) -> Result<()> {
         match has_foreign_key(self.table.table(), name) {
-            true => self.apply(SchemaChange::SetTiming(name.to_owned(), timing)),
+            true => Ok(()),
             false => self.wrong_constraint(name, "a foreign key constraint"),
         }
     }

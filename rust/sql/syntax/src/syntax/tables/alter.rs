@@ -74,11 +74,10 @@ impl Reader<'_> {
             let timing = parse_all(self.text, self.rest.to_vec(), |parser| {
                 parser.parse_constraint_characteristics()
             })?;
-            match timing.as_ref().and_then(|of| of.enforced) {
-                Some(true) => return Err(Error::unsupported("ALTER CONSTRAINT ... ENFORCED")),
-                Some(false) => return Err(Error::unsupported("NOT ENFORCED")),
-                None => return Ok(TableAction::AlterConstraint(name, timing)),
+            if timing.is_some_and(|of| of.enforced == Some(false)) {
+                return Err(Error::unsupported("ALTER CONSTRAINT ... NOT ENFORCED"));
             }
+            return Ok(TableAction::AlterConstraint(name, timing));
         }
         if let Some(action) = self.column_action()? {
             return Ok(action);
@@ -117,14 +116,11 @@ impl Reader<'_> {
 
     fn addition(mut self) -> Result<TableAction> {
         if let Some((column_name, not_null_name, is_not_valid)) = self.not_null_constraint()? {
-            if is_not_valid {
-                return Err(Error::unsupported("NOT VALID on a NOT NULL constraint")
-                    .with_hint("add CHECK (column IS NOT NULL) NOT VALID instead"));
-            }
             let op = AlterColumnOperation::SetNotNull;
             let action = AlterTableOperation::AlterColumn { column_name, op };
             let clauses = Clauses {
                 not_null_name,
+                is_not_valid,
                 ..Clauses::default()
             };
             return Ok(TableAction::Parsed(Box::new(action), clauses));

@@ -302,7 +302,7 @@ impl Builder<'_> {
             ),
         };
         Some(Attribute {
-            not_null: !column.nullable,
+            not_null: !column.nullable || aurora_sql_catalog::NotNull::has_check(table, position),
             missing: missing_value(table, position, &column),
             generated_in: column.generation.is_some().then(|| self.oid("table", "")),
             // MySQL's dialect and Python can index it. A dump must then declare it as stored.

@@ -168,6 +168,7 @@ pub struct Constraint {
 #[derive(Default)]
 pub struct ConstraintState {
     pub is_not_valid: bool,
+    pub is_not_enforced: bool,
     pub is_no_inherit: bool,
     /// Whether a partition has declared it, although its parent has it too.
     pub is_local: bool,

@@ -166,7 +166,14 @@ impl Builder<'_> {
     pub(super) fn add_not_nulls(&mut self) {
         let (table, owner) = (self.table, self.family.head().oid);
         for of in NotNull::all_of(table) {
-            let (is_local, NotNull { position, name }) = (of.is_local(table), of);
+            let (
+                is_local,
+                NotNull {
+                    position,
+                    name,
+                    is_valid,
+                },
+            ) = (of.is_local(table), of);
             let oid = self.oid("not null", &table.schema.columns()[position].id.to_string());
             self.family.constraints.push(Constraint {
                 oid,
@@ -178,6 +185,7 @@ impl Builder<'_> {
                 timing: Timing::Immediate,
                 state: ConstraintState {
                     is_local,
+                    is_not_valid: !is_valid,
                     ..ConstraintState::default()
                 },
                 comment: noted(
@@ -203,6 +211,7 @@ impl Builder<'_> {
         let key = table.references.iter().find(|key| key.def.name == name);
         let state = ConstraintState {
             is_not_valid: !table.definition.is_validated(name),
+            is_not_enforced: member_note(table, name, note::NOT_ENFORCED).is_some(),
             is_no_inherit: member_note(table, name, note::NO_INHERIT).is_some(),
             is_local: false,
             is_full: key.is_some_and(|key| key.is_full),
