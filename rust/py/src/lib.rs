@@ -77,6 +77,10 @@ mod _engine {
         changes::stream::{
             LogReader, LoggedLoad, change_log, change_log_at, purge_change_log, set_change_log,
         },
+        changes::subscriptions::{
+            PostgresApplier, PostgresLink, SubscriptionBatch, connection_parameters,
+            on_subscription, subscriptions,
+        },
         cluster::backup::{backups, copy_snapshot, explain_restore},
         cluster::budget::default_memory_bytes,
         cluster::faults::Faults,
@@ -132,6 +136,7 @@ mod _engine {
         crate::interpreter::exit::watch(module)?;
         aurora_session::watch_forks();
         aurora_sql::install_sql_calls();
+        aurora_wire::install_source_connector();
         module.add("__version__", env!("CARGO_PKG_VERSION"))
     }
 }

@@ -18,6 +18,8 @@
 //! | `audit` | tells the audit log of logins |
 //! | `conversation` | the life of a connection in either protocol |
 //! | `postgres`, `mysql` | the protocols |
+//! | `upstream` | a connection to a server that this cluster follows |
+//! | `subscribe` | copies the tables of a PostgreSQL server, and applies their changes |
 //! | `follow` | applies the binary log of a MySQL or MariaDB server |
 //! | `server` | accepts connections, and stops them |
 
@@ -35,9 +37,12 @@ mod postgres;
 mod server;
 mod shared;
 mod socket;
+mod subscribe;
+mod upstream;
 mod workers;
 
 pub use config::{Config, Tls};
 pub use follow::{MySqlApplier, MySqlQuery, MySqlSource, is_position};
 pub use server::{Protocol, Server};
 pub use shared::{Event, Level};
+pub use subscribe::{PostgresApplier, PostgresLink, Reach, install_source_connector};

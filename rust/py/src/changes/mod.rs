@@ -4,3 +4,4 @@ pub mod mysql;
 pub mod replication;
 pub mod rows;
 pub mod stream;
+pub mod subscriptions;

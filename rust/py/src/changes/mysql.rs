@@ -15,7 +15,7 @@ pub fn is_binlog_position(text: &str) -> bool {
 }
 
 /// Runs a call without the GIL. An interrupt raises its own exception, and not that of a canceled statement.
-fn run<T: Send>(
+pub(super) fn run<T: Send>(
     py: Python<'_>,
     call: impl FnOnce(&dyn Fn() -> bool) -> aurora_datum::Result<T> + Send,
 ) -> PyResult<T> {

@@ -38,6 +38,7 @@ pub use aurora_sql_catalog::mysql::{
 };
 pub use aurora_sql_catalog::partitions::is_hidden_check;
 pub use aurora_sql_catalog::routines::{HostCode, HostFunction};
+pub use aurora_sql_catalog::subscriptions;
 pub use aurora_sql_catalog::{
     DEFAULT_DATABASE, FullName, HostTable, SqlColumn, declared_type, kind_of_object, primary_index,
 };
@@ -48,6 +49,7 @@ pub use aurora_sql_schema::{
     ComputedDefault, DomainGuard, check_row_type_unused, claim_table, computed_default,
     default_collation, grant_defaults, has_dependents, is_hashed, keyless_spec,
 };
+pub use aurora_sql_schema::{SourceLink, SourceRows, install_connector};
 pub use aurora_sql_syntax::mysql::{
     AccountName, BinlogStatement, Outline, decode as decode_mysql,
     first_statement as first_mysql_statement, in_default_syntax,
@@ -61,6 +63,7 @@ pub use aurora_sql_system::client::{
 pub use aurora_sql_system::mysql::LoggedProgram;
 pub use aurora_sql_system::settings::{LoggedSettings, MYSQL_VERSION};
 pub use session::install_sql_calls;
+pub use session::{AppliedNumbers, Cell, SourceTable, Subscribed, Subscriber, Target};
 pub use session::{BinaryLog, CallResult, ClientFiles, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED, TRANSACTION_TIMEOUT};

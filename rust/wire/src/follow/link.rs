@@ -1,30 +1,23 @@
 //! A client's connection to a MySQL or MariaDB server. A failure that may pass has the state `CONNECTION_FAILURE`.
 
-use std::io::{ErrorKind, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_session::{Interruptible, Waiter};
-use aurora_sql::OrSql;
+use aurora_session::Interruptible;
 use bytes::{BufMut, BytesMut};
 use mysql_common::auth::plugins::caching_sha2_password::scramble_sha256;
 use mysql_common::auth::plugins::mysql_native_password::scramble_native;
 use mysql_common::constants::CapabilityFlags as Can;
 use mysql_common::io::ParseBuf;
 use mysql_common::packets::HandshakePacket;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, ClientConnection, RootCertStore, Stream};
 
 use super::version;
 use crate::incoming::Incoming;
 use crate::mysql::packets::Outgoing;
+use crate::upstream::{Transport, Trust, broken};
 
 /// A source sends heartbeats far more often.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
-const INTERRUPT_CHECK: Duration = Duration::from_millis(100);
 /// MySQL's limit for a packet, and so for an event.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
 const SHA2: &[u8] = b"caching_sha2_password";
@@ -59,38 +52,20 @@ pub struct MySqlSource {
     pub server_id: u32,
 }
 
-fn broken(fault: impl std::fmt::Display) -> Error {
-    Error::new(SqlState::CONNECTION_FAILURE, fault.to_string())
-}
-
 fn unexpected() -> Error {
     broken("the source does not speak MySQL's protocol")
 }
 
 pub(super) struct Link {
-    tcp: TcpStream,
-    tls: Option<ClientConnection>,
+    transport: Transport,
     incoming: Incoming,
     out: Outgoing,
 }
 
 impl Link {
     pub fn open(source: &MySqlSource, interrupt: &dyn Fn() -> bool) -> Result<Link> {
-        let mut tcp = Err(ErrorKind::NotFound.into());
-        for address in (source.host.as_str(), source.port)
-            .to_socket_addrs()
-            .map_err(broken)?
-        {
-            tcp = tcp.or_else(|_| TcpStream::connect_timeout(&address, SILENCE_MAX));
-        }
-        let tcp = tcp.map_err(broken)?;
-        tcp.set_read_timeout(Some(INTERRUPT_CHECK))
-            .map_err(broken)?;
-        tcp.set_write_timeout(Some(SILENCE_MAX)).map_err(broken)?;
-        tcp.set_nodelay(true).map_err(broken)?;
         let mut link = Link {
-            tcp,
-            tls: None,
+            transport: Transport::connect((&source.host, source.port), SILENCE_MAX)?,
             incoming: Incoming::default(),
             out: Outgoing::default(),
         };
@@ -99,38 +74,13 @@ impl Link {
 
     /// Whether more has arrived than was read.
     pub fn has_more(&self) -> bool {
-        use rustix::event::{PollFd, PollFlags, Timespec, poll};
-        let now = Timespec::default();
-        !self.incoming.is_empty()
-            || poll(&mut [PollFd::new(&self.tcp, PollFlags::IN)], Some(&now))
-                .is_ok_and(|ready| ready > 0)
+        !self.incoming.is_empty() || self.transport.has_more()
     }
 
     /// The next message, unless it is an error.
     pub fn receive(&mut self, interrupt: &dyn Fn() -> bool) -> Result<BytesMut> {
-        let (tcp, tls) = (&mut self.tcp, &mut self.tls);
-        let mut read = |into: &mut [u8]| {
-            let begun = Instant::now();
-            while begun.elapsed() < SILENCE_MAX {
-                Interruptible(interrupt).check_interrupt().or_sql()?;
-                let read = match tls {
-                    Some(tls) => Stream::new(tls, tcp).read(into),
-                    None => tcp.read(into),
-                };
-                match read {
-                    Ok(0) => return Err(broken("the source has closed the connection")),
-                    Err(error)
-                        if matches!(
-                            error.kind(),
-                            ErrorKind::WouldBlock | ErrorKind::Interrupted
-                        ) => {}
-                    read => return read.map_err(broken),
-                }
-            }
-            Err(broken(format_args!(
-                "the source has been unresponsive for {SILENCE_MAX:?}"
-            )))
-        };
+        let (transport, host) = (&mut self.transport, Interruptible(interrupt));
+        let mut read = |into: &mut [u8]| transport.read_some(into, Some(SILENCE_MAX), &host);
         let message = self
             .incoming
             .message(&mut read, &mut self.out.sequence, MESSAGE_BYTES_MAX);
@@ -160,12 +110,7 @@ impl Link {
     fn send(&mut self, message: &[u8]) -> Result<()> {
         self.out.packet(|out| out.put_slice(message));
         let bytes: Vec<u8> = std::mem::take(self.out.as_mut());
-        // The reads of the handshake happen later, where they can be interrupted.
-        let sent = match &mut self.tls {
-            Some(tls) => tls.writer().write_all(&bytes),
-            None => self.tcp.write_all(&bytes),
-        };
-        sent.map_err(broken)
+        self.transport.send(&bytes)
     }
 
     /// Sends a command. Its answer must be received before the next.
@@ -222,7 +167,8 @@ impl Link {
                 return Err(broken("the source does not offer TLS"));
             }
             self.send(&response)?;
-            self.tls = Some(tls_client(authorities, &source.host)?);
+            let trust = Trust::of_pem(authorities, true);
+            (self.transport).encrypt(&source.host, (trust, None), &Interruptible(interrupt))?;
         }
         let method = if greeting.auth_plugin_name_ref() == Some(SHA2) {
             SHA2
@@ -253,7 +199,9 @@ impl Link {
                 }
                 // The hash was enough.
                 [MORE, 3] => continue,
-                [MORE, 4] if self.tls.is_some() => [source.password.as_bytes(), &[0]].concat(),
+                [MORE, 4] if self.transport.is_encrypted() => {
+                    [source.password.as_bytes(), &[0]].concat()
+                }
                 // The source needs the password itself, so this asks for its public key.
                 [MORE, 4] => vec![2],
                 [MORE, key @ ..] => {
@@ -282,17 +230,4 @@ fn scramble(method: &[u8], challenge: &[u8], source: &MySqlSource) -> Result<Vec
         }
     };
     Ok(answer.unwrap_or_default())
-}
-
-fn tls_client(authorities: &[u8], host: &str) -> Result<ClientConnection> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authorities).flatten());
-    let config =
-        ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-    let config = config
-        .with_safe_default_protocol_versions()
-        .map_err(broken)?;
-    let config = config.with_root_certificates(roots).with_no_client_auth();
-    let name = ServerName::try_from(host.to_owned()).map_err(broken)?;
-    ClientConnection::new(Arc::new(config), name).map_err(broken)
 }

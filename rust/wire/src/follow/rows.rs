@@ -9,7 +9,7 @@ use aurora_datum::{Error, Result};
 use aurora_engine::{Attempt, Table};
 use aurora_page::Value;
 use aurora_session::{Interruptible, Transaction};
-use aurora_sql::{FullName, OrSql};
+use aurora_sql::{AppliedNumbers, FullName, OrSql};
 use rustc_hash::FxHashMap;
 
 use super::references::{Tables, diverged};
@@ -34,8 +34,7 @@ pub(super) struct RowApplier {
     mapped: FxHashMap<u64, Option<Arc<Target>>>,
     /// The table maps that have named them.
     maps: Vec<Vec<u8>>,
-    /// The next auto-increment number of each table that has got rows.
-    numbers: FxHashMap<String, i64>,
+    numbers: AppliedNumbers,
     /// The table of the last row event, until the end of the source's transaction takes it.
     pub last_table: Option<Arc<Table>>,
     /// A table that could not be mapped, and the number of a collation that it has at the source.
@@ -187,37 +186,14 @@ impl RowApplier {
         txn: &Transaction,
         waiter: Interruptible<'_>,
     ) -> Result<()> {
-        let table = &target.layout.table;
-        let Some(auto) = table.auto.map(usize::from) else {
-            return Ok(());
-        };
-        let next = match self.numbers.get_mut(&table.name) {
-            Some(next) => next,
-            None => {
-                let next = txn
-                    .later_step(waiter, |engine, _| engine.peek_auto_value(table))
-                    .or_sql()?;
-                self.numbers.entry(table.name.clone()).or_insert(next)
-            }
-        };
-        if is_new && target.row_id == Some(auto) {
-            row[auto] = Value::Int(*next);
-        }
-        if let Value::Int(number) = row[auto] {
-            *next = number.saturating_add(1).max(*next);
-        }
-        Ok(())
+        let table = &*target.layout.table;
+        let takes_next = is_new && target.row_id == table.auto.map(usize::from);
+        self.numbers.number((table, row), takes_next, txn, waiter)
     }
 
-    /// Lets the commit store the counters, since a read-only cluster cannot reserve numbers.
+    /// Call it before the commit.
     pub fn finish(&mut self, txn: &Transaction, waiter: Interruptible<'_>) -> Result<()> {
         self.end_statement();
-        let stored = txn.later_step(waiter, |_, txn| {
-            self.numbers
-                .drain()
-                .for_each(|(table, next)| txn.mirror_counter_value(table, next));
-            Attempt::Ok(())
-        });
-        stored.or_sql()
+        self.numbers.finish(txn, waiter)
     }
 }

@@ -32,6 +32,7 @@ mod role_grants;
 pub mod routines;
 mod sequence;
 mod storage;
+pub mod subscriptions;
 mod temporary;
 pub mod text_search;
 mod triggers;

@@ -27,6 +27,7 @@ use super::rights::Rights;
 use super::role::Role;
 use super::routines::Routine;
 use super::sequence::Sequence;
+use super::subscriptions::Subscription;
 use super::temporary::{PG_TEMP, TemporarySchema};
 use super::text_search::{DictionarySource, Mapping};
 use super::triggers::Trigger;
@@ -67,6 +68,8 @@ pub enum ObjectBody {
     Type(#[serde(with = "super::user_types")] Definition),
     Role(Role),
     Routine(#[serde(with = "super::routines")] Arc<Routine>),
+    /// Its name has a database and no schema.
+    Subscription(Box<Subscription>),
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -263,6 +266,7 @@ impl Object {
             ObjectBody::Type(_) | ObjectBody::Enum(_) => ObjectKind::Type,
             ObjectBody::Role(_) => ObjectKind::Role,
             ObjectBody::Routine(_) => ObjectKind::Function,
+            ObjectBody::Subscription(_) => ObjectKind::Subscription,
         }
     }
 
@@ -275,6 +279,7 @@ impl Object {
             ObjectBody::Collation(_)
             | ObjectBody::SearchConfiguration(_)
             | ObjectBody::SearchDictionary(_) => Securable::Type,
+            ObjectBody::Subscription(_) => Securable::Type,
             ObjectBody::View(_) => Securable::Table,
             ObjectBody::Sequence(..) => Securable::Sequence,
             ObjectBody::Type(_)
@@ -443,6 +448,7 @@ impl Objects {
         self.with_name(name).find(|of| match of.kind() {
             ObjectKind::Function | ObjectKind::Collation => false,
             kind if kind.is_of_text_search() => false,
+            ObjectKind::Subscription => false,
             ObjectKind::Extension => is_type && of.as_type().is_some(),
             kind => (kind == ObjectKind::Type) == is_type,
         })
@@ -609,6 +615,7 @@ pub fn missing(kind: ObjectKind, name: &str) -> Error {
         | ObjectKind::Type
         | ObjectKind::Index
         | ObjectKind::Role
+        | ObjectKind::Subscription
         | ObjectKind::Extension => SqlState::UNDEFINED_OBJECT,
         ObjectKind::Table
         | ObjectKind::View

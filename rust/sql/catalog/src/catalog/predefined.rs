@@ -21,9 +21,9 @@ pub const DATABASE_OWNER: u32 = 6171;
 pub const READ_ALL_DATA: u32 = 6181;
 const WRITE_ALL_DATA: u32 = 6182;
 pub const MAINTAIN: u32 = 6337;
-/// These three add nothing, because there are no reserved connections, subscriptions or autovacuum workers.
+pub const CREATE_SUBSCRIPTION: u32 = 6304;
+/// These two add nothing, because there are no reserved connections or autovacuum workers.
 const USE_RESERVED_CONNECTIONS: u32 = 4550;
-const CREATE_SUBSCRIPTION: u32 = 6304;
 const SIGNAL_AUTOVACUUM_WORKER: u32 = 6392;
 /// Its members may read the past of what they may read now. PostgreSQL leaves this OID unused.
 pub(crate) const READ_PAST: u32 = 9001;

@@ -82,7 +82,10 @@ impl Ddl<'_> {
                 }
             }
         }
-        while let Some((parent, child)) = outside_child(&tables) {
+        // The source has emptied the children too, and one that is not named here waits for a new copy.
+        while !self.settings.mirrors_source()
+            && let Some((parent, child)) = outside_child(&tables)
+        {
             if *cascade != Some(ast::CascadeOption::Cascade) {
                 let message = format!(
                     "cannot truncate table \"{parent}\", because table \"{child}\" references it; truncate both, or use CASCADE"

@@ -53,12 +53,14 @@ use aurora_sql_system::{Directory, Inventory};
 use sqlparser::ast::{self, Statement};
 
 pub use constraint_modes::set_constraints;
+pub use copy::value_of_text;
 pub use create_as::Arguments;
 pub use defaults::{ComputedDefault, computed_default};
 pub use domain_guard::DomainGuard;
 pub use faults::inject_fault;
 pub use mysql::ignoring_foreign_keys;
 pub use objects::KeptRoles;
+pub use objects::subscriptions::{Connector, SourceLink, SourceRows, install_connector};
 pub use row_api::{
     check_row_type_unused, claim_table, default_collation, grant_defaults, has_dependents,
     is_hashed, keyless_spec,

@@ -27,6 +27,7 @@
 //! | `notifications` | `LISTEN` and `NOTIFY` |
 //! | `login` | the role that a session acts as |
 //! | `backtrack` | keeps the roles across a backtrack |
+//! | `subscriptions` | the transactions that copy and apply a source's rows |
 //! | `measuring`, `auditing` | feed `pg_stat_statements` and the audit log |
 //! | `mysql` | what a session of MySQL does differently |
 //! | `redact`, `violation` | keeps unreadable values out of errors, and names their constraints |
@@ -62,6 +63,7 @@ mod running;
 mod schema_change;
 mod sharing;
 mod statements;
+mod subscriptions;
 mod temporary;
 mod transaction_timeout;
 mod triggers;
@@ -78,4 +80,5 @@ pub use portals::Portal;
 pub use request::{ClientFiles, Parameter, RESULT_CHANGED, Request};
 pub use routines::install_sql_calls;
 pub use statements::PreparedStatement;
+pub use subscriptions::{AppliedNumbers, Cell, SourceTable, Subscribed, Subscriber, Target};
 pub use transaction_timeout::TRANSACTION_TIMEOUT;

@@ -106,7 +106,7 @@ impl SqlDatabase {
         })
     }
 
-    fn run_with(
+    pub(super) fn run_with(
         self: &Arc<Self>,
         txn: &Arc<Transaction>,
         transaction_us: i64,

@@ -34,6 +34,7 @@ mod schema_elements;
 mod script;
 mod security_label;
 mod stored;
+mod subscriptions;
 pub mod tables;
 mod tokens;
 mod type_marks;
@@ -72,7 +73,7 @@ pub use queries::query_text;
 pub(crate) use reader::Reader;
 pub use roles::{
     DatabaseLimits, GrantTarget, Granting, ListedPrivilege, MemberOptions, RoleName, RoleOptions,
-    RoleStatement, SettingChange, may_hold_password,
+    RoleStatement, SettingChange, connection_string_at, may_hold_password,
 };
 pub use schema_elements::SchemaElement;
 pub(crate) use script::token_length;
@@ -80,6 +81,9 @@ pub use script::{first_word, highest_placeholder, split, statements};
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
     with_column_names, with_relations, with_types, with_usual_case,
+};
+pub use subscriptions::{
+    ListChange, SubscriptionAction, SubscriptionOptions, SubscriptionStatement,
 };
 pub(crate) use tokens::is_word;
 pub use type_marks::{marked_types, renumber_type_marks, with_type_marks, without_type_marks};

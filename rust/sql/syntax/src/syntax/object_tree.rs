@@ -10,6 +10,7 @@ use super::keys::CollationSource;
 use super::keys::text_search::{SearchAction, SearchOption};
 use super::roles::{RoleName, RoleStatement};
 use super::routines::RoutineStatement;
+use super::subscriptions::SubscriptionStatement;
 use super::tables::{Maintenance, Persistence, PolicyStatement, Tuning};
 use super::user_types::{DomainAction, FieldAction, RangeOptions};
 
@@ -35,9 +36,10 @@ pub enum ObjectKind {
     MaterializedView,
     SearchConfiguration,
     SearchDictionary,
+    Subscription,
 }
 
-pub(super) const KINDS: [(&str, ObjectKind); 15] = [
+pub(super) const KINDS: [(&str, ObjectKind); 16] = [
     ("database", ObjectKind::Database),
     ("schema", ObjectKind::Schema),
     ("extension", ObjectKind::Extension),
@@ -53,6 +55,7 @@ pub(super) const KINDS: [(&str, ObjectKind); 15] = [
     ("materialized view", ObjectKind::MaterializedView),
     ("text search configuration", ObjectKind::SearchConfiguration),
     ("text search dictionary", ObjectKind::SearchDictionary),
+    ("subscription", ObjectKind::Subscription),
 ];
 
 impl ObjectKind {
@@ -104,6 +107,7 @@ pub enum ObjectStatement {
     Policy(PolicyStatement),
     Role(RoleStatement),
     Routine(RoutineStatement),
+    Subscription(SubscriptionStatement),
 }
 
 #[derive(Debug)]
@@ -199,6 +203,7 @@ impl ObjectStatement {
             ObjectStatement::Routine(statement) => return statement.tag(),
             ObjectStatement::Policy(statement) => return statement.tag().to_owned(),
             ObjectStatement::Role(statement) => return statement.tag().to_owned(),
+            ObjectStatement::Subscription(statement) => return statement.tag().to_owned(),
         };
         format!("{verb} {kind}").to_ascii_uppercase()
     }

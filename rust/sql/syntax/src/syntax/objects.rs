@@ -25,6 +25,8 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Objec
         Some(ObjectStatement::Policy(statement))
     } else if let Some(statement) = reader.role_statement()? {
         Some(ObjectStatement::Role(statement))
+    } else if let Some(statement) = reader.subscription_statement()? {
+        Some(ObjectStatement::Subscription(statement))
     } else if reader.take("create extension") {
         Some(reader.create_extension()?)
     } else if reader.take("create") {

@@ -185,6 +185,20 @@ pub fn may_hold_password(text: &str) -> bool {
     };
     has(&["password", "identified"])
         && (has(&["create", "alter"]) && has(&["role", "user", "group"]) || is_set_password())
+        || connection_string_at(text).is_some()
+}
+
+/// Where the connection string of a subscription may begin. In a URL, no word marks the password.
+pub fn connection_string_at(text: &str) -> Option<usize> {
+    let lower = text.to_ascii_lowercase();
+    let follows_verb = |(at, _): &(usize, &str)| {
+        let before = lower[..*at].trim_end();
+        ["create", "alter", "*/"]
+            .iter()
+            .any(|of| before.ends_with(of))
+    };
+    let (at, _) = lower.match_indices("subscription").find(follows_verb)?;
+    Some(at + lower[at..].find("connection")? + "connection".len())
 }
 
 /// A syntax error without the token that caused it.

@@ -10,7 +10,7 @@ use aurora_engine::TxnId;
 use aurora_runtime::wall_us;
 use aurora_session::{Actor, WaitSlot};
 use aurora_sql_catalog::routines::HostFunctions;
-use aurora_sql_syntax::may_hold_password;
+use aurora_sql_syntax::{connection_string_at, may_hold_password};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
@@ -348,7 +348,17 @@ pub fn without_passwords(text: &str) -> String {
         true => Some(word),
         false => (word..text.len()).find(is_string),
     });
+    let cut = cut.into_iter().chain(connection_string_at(text)).min();
     cut.map_or_else(|| text.to_owned(), |at| format!("{}<hidden>", &text[..at]))
+}
+
+/// A function of the embedding program.
+pub struct Callback(pub Box<dyn Fn() + Send + Sync>);
+
+impl fmt::Debug for Callback {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a callback")
+    }
 }
 
 /// The connections to a database in this process, and what they do.
@@ -364,6 +374,8 @@ pub struct Activities {
     pub started_us: i64,
     /// The absolute path of the cluster's directory, if it has one.
     pub data_directory: OnceLock<String>,
+    /// Called when a statement creates or alters a subscription, so that the program follows it.
+    pub on_subscription: OnceLock<Callback>,
 }
 
 impl Activities {
@@ -377,6 +389,7 @@ impl Activities {
             temp_files: super::TempFiles::default(),
             started_us: wall_us(),
             data_directory: OnceLock::new(),
+            on_subscription: OnceLock::new(),
         }
     }
 

@@ -38,7 +38,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 pub use activity::{
-    Activities, Activity, Encryption, Registration, Signal, Task, Transport, without_passwords,
+    Activities, Activity, Callback, Encryption, Registration, Signal, Task, Transport, without_passwords,
 };
 pub(crate) use advisory::AdvisoryLocks;
 pub use advisory::{lock_key, lock_name};

@@ -31,7 +31,7 @@ impl Settings {
         if identity.is_remote() {
             actor.user = Some(identity.login.name.to_string());
         }
-        if self.mysql.logged.is_some() {
+        if self.mysql.logged.is_some() || self.applying != super::Applying::Nothing {
             "replication".clone_into(&mut actor.interface);
         }
         let role = identity.current();

@@ -52,6 +52,19 @@ pub enum BatchMode {
     Force,
 }
 
+/// What a subscription does with the settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Applying {
+    /// They are not a subscription's.
+    Nothing,
+    /// It runs whole statements, such as the `COPY` of a table.
+    Statements,
+    /// It changes single rows, which fires no statement triggers.
+    Rows,
+    /// It keeps a whole database equal to its source's. The cluster may be read-only, and no trigger fires.
+    Mirror,
+}
+
 /// The variables of a session.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -89,6 +102,7 @@ pub struct Settings {
     pub idle_session_timeout: Option<Duration>,
     /// Whether `session_replication_role` is `replica`.
     pub has_replica_role: bool,
+    pub applying: Applying,
     /// Whether `restrict_nonsystem_relation_kind` includes `view`.
     pub restricts_views: bool,
     /// Whether the current user was a superuser when the session became it. It is only shown, and permits nothing.
@@ -160,6 +174,7 @@ impl Default for Settings {
             idle_in_transaction_timeout: None,
             idle_session_timeout: None,
             has_replica_role: false,
+            applying: Applying::Nothing,
             restricts_views: false,
             shows_superuser: true,
             is_standby: false,
@@ -267,6 +282,12 @@ impl Settings {
         if self.exceeds_budget {
             aurora_memory::raise_limit(self.memory_bytes);
         }
+    }
+
+    /// Whether its statements repeat what a source has done, in a cluster that is read-only to all others.
+    #[inline]
+    pub fn mirrors_source(&self) -> bool {
+        self.mysql.logged.is_some() || self.applying == Applying::Mirror
     }
 
     /// Whether changes check foreign keys and run their actions.

@@ -1,6 +1,7 @@
 //! The comments on all objects.
 
 use aurora_datum::Extension;
+use aurora_sql_catalog::subscriptions::PG_SUBSCRIPTION;
 use aurora_sql_catalog::{ObjectBody, policies};
 
 use super::collations::PG_COLLATION;
@@ -33,6 +34,7 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
         ObjectBody::SearchConfiguration(_) => Some((of.oid, PG_TS_CONFIG, 0, &of.comment)),
         ObjectBody::SearchDictionary(_) => Some((of.oid, PG_TS_DICT, 0, &of.comment)),
         ObjectBody::Routine(_) => Some((of.oid, d.routine_class(of.oid), 0, &of.comment)),
+        ObjectBody::Subscription(_) => Some((of.oid, PG_SUBSCRIPTION, 0, &of.comment)),
         ObjectBody::Schema => Some((of.oid, PG_NAMESPACE, 0, &of.comment)),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => Some((of.oid, PG_TYPE, 0, &of.comment)),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => None,

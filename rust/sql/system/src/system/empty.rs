@@ -23,10 +23,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(6237, "pg_publication_namespace", "oid:oid pnpubid:oid pnnspid:oid"),
     empty(6106, "pg_publication_rel", "oid:oid prpubid:oid prrelid:oid prqual:text prattrs:int2vector"),
     empty(3596, "pg_seclabel", "objoid:oid classoid:oid objsubid:int4 provider:text label:text"),
-    empty(6100, "pg_subscription",
-        "oid:oid subdbid:oid subskiplsn:pg_lsn subname:name subowner:oid subenabled:bool subbinary:bool substream:\"char\" \
-         subtwophasestate:\"char\" subdisableonerr:bool subpasswordrequired:bool subrunasowner:bool subfailover:bool \
-         subconninfo:text subslotname:name subsynccommit:text subpublications:text[] suborigin:text"),
     empty(3576, "pg_transform", "oid:oid trftype:oid trflang:oid trffromsql:regproc trftosql:regproc"),
     empty(1418, "pg_user_mapping", "oid:oid umuser:oid umserver:oid umoptions:text[]"),
     empty(FIRST + 2, "pg_publication_tables",

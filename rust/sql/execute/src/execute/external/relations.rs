@@ -142,6 +142,16 @@ fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Resu
                     &|caller| find(&catalog, path, caller),
                 )?;
             }
+            _ if aurora_sql_system::shows_subscriptions(directory, relation) => {
+                let db = env.run.transaction()?.database();
+                let state =
+                    aurora_session::block(env.waiter, |interrupt| db.replication_state(interrupt));
+                *rows = aurora_sql_system::subscription_rows(
+                    directory,
+                    relation,
+                    &env.waiter.finish(state)?,
+                );
+            }
             "pg_aggregate" => rows.extend(procedures::aggregate_rows(directory)),
             "routines" | "parameters" | "routine_privileges" | "role_routine_grants" => {
                 let all = procedures::installed(directory);

@@ -217,6 +217,12 @@ fn restart(env: &Env<'_, '_>, table: &Table, next: i64, is_called: bool) -> Resu
         counter.set(state);
         return Ok(());
     }
+    if env.run.settings.mirrors_source() {
+        return env.step(|_, txn| {
+            txn.mirror_counter(&table.name, state);
+            Ok(())
+        });
+    }
     let mut counters = table.earlier_counters.iter().chain([&table.id]);
     counters.try_for_each(|id| env.waiter.finish(db.set_counter(env.waiter, *id, state)))
 }

@@ -29,6 +29,7 @@ use ends::End;
 use faults::Lines;
 use format::{NullRule, Record, Records, io_error};
 use options::{Header, Options};
+pub use rows::value_of_text;
 use skipped::Skipped;
 
 /// Rows between two checks for an interrupt.

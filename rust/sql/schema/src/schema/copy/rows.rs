@@ -392,6 +392,18 @@ fn domain_tests(
     Ok(tests)
 }
 
+/// The stored form of a value's text, as an assignment to a column makes it. The column must not name objects.
+#[inline]
+pub fn value_of_text(text: &str, column: &SqlColumn, context: &Context) -> Result<Value> {
+    if let Some(value) = plain_value(text, column, context) {
+        return Ok(value);
+    }
+    Datum::parse(context, text, column.ty)
+        .and_then(|value| apply_modifier(value, column.modifier, Coercion::Assignment))
+        .and_then(|value| column.to_value(&value))
+        .map_err(|error| faults::in_field(error, &column.name, Some(text)))
+}
+
 /// Padding is often most of a value, so it is removed a word at a time.
 fn without_padding(mut text: &str) -> &str {
     while let Some(rest) = text.strip_suffix("        ") {

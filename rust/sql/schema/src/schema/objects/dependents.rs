@@ -317,6 +317,7 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
             super::text_search::dependents(directory, object)
         }
         ObjectBody::Role(_) => Vec::new(),
+        ObjectBody::Subscription(_) => Vec::new(),
         ObjectBody::Routine(_) => callers(directory, object.oid),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => {

@@ -148,6 +148,7 @@ impl Ddl<'_> {
 
     fn droppable(&self, object: &Object) -> Result<Item> {
         if object.kind() == ObjectKind::Database {
+            self.check_not_subscribing(&object.name.database)?;
             self.check_unused_database(&object.name.database)?;
         }
         if let ObjectBody::Type(Definition::Multirange(range)) = &object.body {

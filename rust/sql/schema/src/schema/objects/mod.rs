@@ -29,6 +29,7 @@ mod routines;
 mod sequences;
 mod statement_views;
 mod store;
+pub(super) mod subscriptions;
 mod text_search;
 mod types;
 mod view_options;
@@ -113,6 +114,7 @@ impl Ddl<'_> {
             ObjectStatement::Routine(statement) => self.run_on_routines(statement),
             ObjectStatement::Policy(statement) => self.run_on_policy(statement),
             ObjectStatement::Role(statement) => self.run_on_roles(statement),
+            ObjectStatement::Subscription(statement) => self.run_on_subscription(statement),
         }?;
         Ok(statement.tag())
     }

@@ -128,6 +128,8 @@ impl Ddl<'_> {
                     }
                 }
                 (Guarded::Serial(_), _) | (_, Securable::Database) => {}
+                // Its slot would stay behind.
+                (Guarded::Object(object), _) if object.as_subscription().is_some() => {}
                 (Guarded::Table(table), _) => items.push(Item::Table(table.name.clone())),
                 (Guarded::Object(object), _) => items.push(Item::Object(object.oid)),
             }

@@ -171,7 +171,7 @@ impl Ddl<'_> {
                 .map_or_else(|| fail(SqlState::PROGRAM_LIMIT_EXCEEDED, message), Ok);
         }
         let (table, mut row) = (self.objects_table()?, [Value::Null]);
-        if self.settings.mysql.logged.is_some() {
+        if self.settings.mirrors_source() {
             let objects = self.catalog()?.objects()?.0;
             let used = objects.all().map(|object| i64::from(object.oid)).max();
             let next = self.step(|engine, _| engine.peek_auto_value(&table))?;

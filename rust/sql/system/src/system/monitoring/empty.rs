@@ -19,8 +19,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "map_number:int4 file_name:text line_number:int4 map_name:text sys_name:text pg_username:text error:text"),
     empty(FIRST + 5, "pg_prepared_xacts",
         "transaction:xid gid:text prepared:timestamptz owner:name database:name"),
-    empty(FIRST + 6, "pg_replication_origin_status",
-        "local_id:oid external_id:text remote_lsn:pg_lsn local_lsn:pg_lsn"),
     empty(FIRST + 7, "pg_replication_slots",
         "slot_name:name plugin:name slot_type:text datoid:oid database:name temporary:bool active:bool active_pid:int4 \
          xmin:xid catalog_xmin:xid restart_lsn:pg_lsn confirmed_flush_lsn:pg_lsn wal_status:text safe_wal_size:int8 \
@@ -44,14 +42,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(FIRST + 16, "pg_stat_slru",
         "name:text blks_zeroed:int8 blks_hit:int8 blks_read:int8 blks_written:int8 blks_exists:int8 flushes:int8 \
          truncates:int8 stats_reset:timestamptz"),
-    empty(FIRST + 17, "pg_stat_subscription",
-        "subid:oid subname:name worker_type:text pid:int4 leader_pid:int4 relid:oid received_lsn:pg_lsn last_msg_send_time:timestamptz \
-         last_msg_receipt_time:timestamptz latest_end_lsn:pg_lsn latest_end_time:timestamptz"),
-    empty(FIRST + 18, "pg_stat_subscription_stats",
-        "subid:oid subname:name apply_error_count:int8 sync_error_count:int8 confl_insert_exists:int8 \
-         confl_update_origin_differs:int8 confl_update_exists:int8 confl_update_missing:int8 \
-         confl_delete_origin_differs:int8 confl_delete_missing:int8 confl_multiple_unique_conflicts:int8 \
-         stats_reset:timestamptz"),
     empty(FIRST + 19, "pg_stat_user_functions",
         "funcid:oid schemaname:name funcname:name calls:int8 total_time:float8 self_time:float8"),
     empty(FIRST + 21, "pg_stat_xact_user_functions",
@@ -61,8 +51,4 @@ pub(super) const RELATIONS: &[Declaration] = &[
          handle_data_len:int2 raw_result:int4 result:text target_desc:text f_sync:bool f_localmem:bool f_buffered:bool"),
     empty(FIRST_VIEW + 715, "pg_shmem_allocations_numa",
         "name:text numa_node:int4 size:int8"),
-    empty(6000, "pg_replication_origin",
-        "roident:oid roname:text"),
-    empty(6102, "pg_subscription_rel",
-        "srsubid:oid srrelid:oid srsubstate:\"char\" srsublsn:pg_lsn"),
 ];

@@ -15,11 +15,12 @@ use aurora_sql_plan::{Expr, ExprKind, RoutineCall};
 use aurora_sql_syntax::ObjectKind;
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::tables::{TriggerEvent, TriggerMode, TriggerTiming};
+use aurora_sql_system::settings::Applying;
 
 use super::text_search::{keeps_vector, update_vector};
 use super::{Firing, SessionCheck, TriggerSupport};
 use crate::execute::rows::is_identical;
-use crate::execute::{Invocation, Series, TriggerData, evaluate_alone, evaluating};
+use crate::execute::{Invocation, Series, TriggerData, evaluate_alone, evaluating, routine_depth};
 
 thread_local! {
 /// The relations whose triggers are running on this thread.
@@ -123,7 +124,11 @@ impl Ready {
         let has_columns = event == TriggerEvent::Update && !self.columns.is_empty();
         is_enabled
             && !(event == TriggerEvent::Update && keeps_vector(&self.trigger, updated))
-            && firing.settings.mysql.logged.is_none()
+            && !firing.settings.mirrors_source()
+            && (self.trigger.is_row
+                || event == TriggerEvent::Truncate
+                || firing.settings.applying != Applying::Rows
+                || routine_depth() > 0)
             && self.trigger.events.contains(&event)
             && (!has_columns || self.columns.iter().any(|column| updated.contains(column)))
     }
