@@ -86,6 +86,7 @@ nav:
           - reference/sql/search.md
           - reference/sql/settings.md
           - reference/sql/monitoring.md
+          - reference/sql/subscriptions.md
       - MySQL's dialect:
           - reference/mysql.md
           - reference/mysql/differences.md

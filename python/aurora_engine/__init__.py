@@ -98,7 +98,8 @@ from aurora_engine.exceptions import (
 )
 from aurora_engine.history import Backtrack, BacktrackWindow, Change, Changes, Snapshot
 from aurora_engine.notifications import Listener, Notification
-from aurora_engine.replication.state import RegionReplica, ReplicationStatus
+from aurora_engine.replication.postgres.comparison import TableComparison
+from aurora_engine.replication.state import RegionReplica, ReplicationStatus, SubscriptionStatus
 from aurora_engine.server import Server
 from aurora_engine.status import Event, InstanceStatus, NodeStatus, Status
 
@@ -175,8 +176,10 @@ __all__ = [
     "SqlResult",
     "SqlSession",
     "Status",
+    "SubscriptionStatus",
     "Table",
     "TableChange",
+    "TableComparison",
     "TableDigest",
     "TableProof",
     "TableStatistics",

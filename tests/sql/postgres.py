@@ -87,6 +87,23 @@ def _decode(value: bytes | None) -> str | None:
 class Server:
     def __init__(self, port: int, password: str) -> None:
         self._address = {"host": "127.0.0.1", "port": port, "user": _USER, "password": password}
+        self.command: list = []
+        self.options: dict = {}
+        self.process: subprocess.Popen | None = None
+
+    def start(self) -> None:
+        log = self.options["cwd"] / "log"
+        with log.open("a") as output:
+            self.process = subprocess.Popen(self.command, **self.options | {"stdout": output, "stderr": output})
+        eventually(lambda: self.process.poll() is not None or self.is_ready())
+        if self.process.poll() is not None:
+            raise RuntimeError(f"PostgreSQL did not start:\n{log.read_text()}")
+
+    def stop(self, number: int = signal.SIGQUIT) -> None:
+        """By default the shutdown has no checkpoint, so that the next start recovers as from a crash."""
+        if self.process is not None:
+            self.process.send_signal(number)
+            self.process.wait(PATIENCE_S)
 
     def connect(self, database: str = "postgres") -> psycopg.Connection:
         return psycopg.connect(**self._address, dbname=database, autocommit=True, prepare_threshold=None)
@@ -140,19 +157,15 @@ def running_server(programs: Path | None = None, /, **overrides: str) -> Iterato
             initdb = [programs / "initdb", "--pgdata=data", f"--username={_USER}", "--pwfile=password", "--auth=md5"]
             if subprocess.call([*initdb, "--encoding=UTF8", "--locale=C", "--no-sync"], **options) != 0:
                 raise RuntimeError(f"initdb failed:\n{log.read_text()}")
-            port = free_port()
-            settings = [f"--{setting}={value}" for setting, value in (_SETTINGS | overrides).items()]
-            process = subprocess.Popen([programs / "postgres", "-D", "data", f"--port={port}", *settings], **options)
+        port = free_port()
+        settings = [f"--{setting}={value}" for setting, value in (_SETTINGS | overrides).items()]
+        server = Server(port, password)
+        server.command, server.options = [programs / "postgres", "-D", "data", f"--port={port}", *settings], options
         try:
-            server = Server(port, password)
-            eventually(lambda: process.poll() is not None or server.is_ready())
-            if process.poll() is not None:
-                raise RuntimeError(f"PostgreSQL did not start:\n{log.read_text()}")
+            server.start()
             yield server
         finally:
-            # An immediate shutdown, without a checkpoint.
-            process.send_signal(signal.SIGQUIT)
-            process.wait(PATIENCE_S)
+            server.stop()
 
 
 def _unprivileged_owner(directory: Path) -> dict:

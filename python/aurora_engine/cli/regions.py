@@ -1,17 +1,21 @@
-"""The commands for the change log, for region replicas, and for following MySQL."""
+"""The commands for the change log, for region replicas, and for following MySQL and PostgreSQL."""
 
 from __future__ import annotations
 
 import argparse
 import contextlib
 import datetime as dt
+import signal
 import sys
 from dataclasses import asdict
+from pathlib import Path
 
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine._util.paths import location
 from aurora_engine._util.progress import time_progress
-from aurora_engine._util.text import printable
+from aurora_engine._util.text import plural, printable
+from aurora_engine._util.urls import is_url
+from aurora_engine.api import Cluster
 from aurora_engine.backup import read_encryption_key
 from aurora_engine.cli.common import (
     PLACE,
@@ -30,7 +34,10 @@ from aurora_engine.cli.common import (
 )
 from aurora_engine.cluster.change_log import RETENTION_MAX
 from aurora_engine.exceptions import InvalidOption, ReplicationStopped
+from aurora_engine.replication.postgres import mirror
+from aurora_engine.replication.postgres.source import lsn_text
 from aurora_engine.server.password import announcement, apply_password, generate_missing_password, has_password
+from aurora_engine.status import size
 
 _HOUR = dt.timedelta(hours=1)
 
@@ -69,6 +76,11 @@ def add_commands(commands: Commands) -> None:
     command.add_argument("--forget", metavar="ID", help="free the place of a replica that was promoted or deleted")
     add_output(command, progress=True)
 
+    _add_following(commands)
+    _add_switching(commands)
+
+
+def _add_following(commands: Commands) -> None:
     command = add_command(
         commands, "follow-mysql", _follow_mysql, "make a cluster a read-only replica of a MySQL or MariaDB server",
         "data/shop mysql://mover@db.example.com --dump shop.sql --password-file mover.txt",
@@ -85,6 +97,21 @@ def add_commands(commands: Commands) -> None:
     tls.add_argument("--no-tls", dest="tls", action="store_const", const=False, help="do not encrypt the connection")
     add_output(command, progress=True)
 
+    command = add_command(
+        commands, "follow-postgres", _follow_postgres, "make a cluster a read-only mirror of a PostgreSQL database",
+        "data/shop postgresql://mover@db.example.com/shop --password-file mover.txt", "data/shop --check",
+    )  # fmt: skip
+    add_directory(command, f"the cluster's {PLACE}; it may be new")
+    command.add_argument("url", nargs="?", help="the database, as postgresql://user@host:5432/database")
+    add_memory(command)
+    command.add_argument("--database", metavar="NAME", help="its name here (default: the source's)")
+    command.add_argument("--password-file", metavar="FILE", help="has the password (default: the variable PGPASSWORD)")
+    text = "compare all rows of a cluster that follows with the source's, and exit with 1 if any differ"
+    command.add_argument("--check", action="store_true", help=text)
+    add_output(command, progress=True)
+
+
+def _add_switching(commands: Commands) -> None:
     command = add_command(
         commands, "promote", _promote, "apply the rest of the source's log, and make a replica writable",
         "/mnt/eu/shop", "/mnt/eu/shop --no-catch-up",
@@ -157,6 +184,62 @@ def _list(options: argparse.Namespace) -> int:
     return 0
 
 
+def _give_password(db: Cluster) -> None:
+    """No password can be set once the cluster is read-only."""
+    if db.replication() is None and not has_password(db):
+        apply_password(db, None)
+        if password := generate_missing_password(db, trust=False):
+            print(announcement(password), file=sys.stderr)
+
+
+def _follow_postgres(options: argparse.Namespace) -> int:
+    if options.check:
+        return _compare(options)
+    if options.url is None:
+        raise invalid_option("url", "a URL like postgresql://user@host:5432/database", "none")
+    # A start that is terminated must drop its slot too.
+    earlier = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        return _start_mirror(options)
+    finally:
+        signal.signal(signal.SIGTERM, earlier)
+
+
+def _start_mirror(options: argparse.Namespace) -> int:
+    login, place = mirror.login_of(options.url, options.password_file), options.directory
+    # A source that cannot be followed must not even leave a new directory behind.
+    is_new = not is_url(place) and not (Path(place).is_dir() and any(Path(place).iterdir()))
+    found = mirror.survey(login, options.database) if is_new else None
+    with join_or_open(place, encryption_key(options), create=True, memory_bytes=options.memory_bytes) as db:
+        if found is None and db.replication() is None:
+            found = mirror.survey(login, options.database)
+        _give_password(db)
+        database = db._follow_postgres(login, options.database, found, progress=shows_progress(options))  # noqa: SLF001
+        status = db._replica_status()  # noqa: SLF001
+    text = (
+        f"The database {database} follows {status.source} while the cluster is open: aurora-engine serve {place}\n"
+        f"The source keeps its WAL until it is applied, now {size(status.retained_bytes or 0)}. "
+        "Watch that with 'aurora-engine status', and end it with 'aurora-engine promote'."
+    )
+    result = {"source": status.source, "database": database, "position": status.wal_position}
+    show(options, result | {"retained_bytes": status.retained_bytes}, text)
+    return 0
+
+
+def _compare(options: argparse.Namespace) -> int:
+    with join_or_open(options.directory, encryption_key(options), memory_bytes=options.memory_bytes) as db:
+        tables = db.compare_with_postgres(progress=shows_progress(options))
+    lines = [
+        f"{one.table} differs: {'missing' if one.rows is None else plural(one.rows, 'row')} here, "
+        f"{plural(one.source_rows, 'row')} at the source"
+        for one in tables
+        if not one.is_equal
+    ]
+    rows = plural(sum(one.source_rows for one in tables), "row")
+    show(options, list(map(asdict, tables)), "\n".join(lines) or f"Equal: {rows} in {plural(len(tables), 'table')}.")
+    return 1 if lines else 0
+
+
 def _follow_mysql(options: argparse.Namespace) -> int:
     with (
         time_progress("follow", shown=shows_progress(options)),
@@ -167,11 +250,7 @@ def _follow_mysql(options: argparse.Namespace) -> int:
             memory_bytes=options.memory_bytes,
         ) as db,
     ):
-        # No password can be set once the cluster is read-only.
-        if db.replication() is None and not has_password(db):
-            apply_password(db, None)
-            if password := generate_missing_password(db, trust=False):
-                print(announcement(password), file=sys.stderr)
+        _give_password(db)
         db.follow_mysql(
             options.url, dump=options.dump, after=options.after, password_file=options.password_file, tls=options.tls
         )
@@ -190,6 +269,8 @@ def _promote(options: argparse.Namespace) -> int:
             with contextlib.suppress(ReplicationStopped):
                 end = db.catch_up_with_mysql()
         position = db.promote(allow_inexact_keys=options.allow_inexact_keys, catch_up=options.catch_up) or end
+    if status.wal_position is not None and isinstance(position, int):
+        position = lsn_text(position)
     applied = "" if position is None else f" It has its source's commits up to position {position}."
     show(options, {"position": position}, f"{options.directory} is writable.{applied}")
     return 0

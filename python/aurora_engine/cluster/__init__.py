@@ -24,8 +24,8 @@ from aurora_engine.cluster.frames import Frames
 from aurora_engine.cluster.functions import Functions
 from aurora_engine.cluster.indexes import Indexing
 from aurora_engine.cluster.instance_classes import instance
-from aurora_engine.cluster.mysql_source import MySqlFollowing
 from aurora_engine.cluster.objects import Objects
+from aurora_engine.cluster.postgres_source import PostgresFollowing
 from aurora_engine.cluster.shared import TIER_MAX
 from aurora_engine.cluster.tables import Tables
 from aurora_engine.cluster.time_travel import TimeTravel
@@ -42,7 +42,7 @@ _MAKING = threading.Lock()
 
 
 class ClusterCore(
-    Writing, Tables, Definitions, Objects, Functions, Frames, Indexing, TimeTravel, BackupControl, MySqlFollowing
+    Writing, Tables, Definitions, Objects, Functions, Frames, Indexing, TimeTravel, BackupControl, PostgresFollowing
 ):
     """An open cluster, without the methods that start servers."""
 
@@ -54,6 +54,7 @@ class ClusterCore(
     def close(self) -> None:
         """Stops the background work, and closes the engine."""
         self._stop_following()
+        self._stop_subscriptions()
         alerts, self._backup_alerts = self._backup_alerts, None
         if alerts is not None:
             alerts.stop()
@@ -116,6 +117,7 @@ class ClusterCore(
         # A cluster that cannot read its tables still has a status.
         with contextlib.suppress(AuroraError):
             raw["replication"] = self.replication()
+            raw["subscriptions"] = () if raw["replication"] else tuple(self.subscriptions())
         return status_of(raw, self.last_drill)
 
     @property

@@ -85,7 +85,10 @@ class Regions(ChangeLogging):
         stored, follower = dict(state.read(self)), self._follower
         if follower is not None and follower.unstored_error is not None:
             stored[state.APPLY_ERROR] = follower.unstored_error
-        return state.status_of(stored, is_running=follower is not None or self._is_member)
+        return state.status_of(stored, is_running=self._follows_here() or self._is_member)
+
+    def _follows_here(self) -> bool:
+        return self._follower is not None
 
     def region_replicas(self) -> list[RegionReplica]:
         """Returns the region replicas of this cluster."""

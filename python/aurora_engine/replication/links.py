@@ -16,12 +16,13 @@ from aurora_engine import _engine
 from aurora_engine._util.arguments import invalid_option, path_of
 from aurora_engine._util.paths import location
 from aurora_engine._util.urls import is_loopback
-from aurora_engine.exceptions import AlreadyOpen, InvalidOption, MissingExtra
+from aurora_engine.exceptions import AlreadyOpen, InvalidOption, MissingExtra, SqlError
 
 _SCHEMES = ("postgresql://", "postgres://")
 _TIMEOUT_S = 10
 _OWN_AUTHORITIES = "~/.postgresql/root.crt"
 _BYTEA, _BINARY = 17, 1
+_CONNECTION_FAILURE = "08006"
 
 
 class LinkError(Exception):
@@ -52,12 +53,12 @@ class Link:
     """Fetches parts of a source's change log. Any failure is a ``LinkError``, after which the link must be closed."""
 
     def __init__(self, source: str) -> None:
-        with _as_link_error():
+        with _any_as_link_error():
             self._transport: _Transport = _Server(source) if "://" in source else _engine.AttachedLog(source)
 
     def fetch(self, request: bytes) -> bytes:
         """Returns the reply to an encoded request."""
-        with _as_link_error():
+        with _any_as_link_error():
             return self._transport.fetch(request)
 
     def close(self) -> None:
@@ -66,7 +67,18 @@ class Link:
 
 
 @contextmanager
-def _as_link_error() -> Iterator[None]:
+def as_link_error() -> Iterator[None]:
+    """Raises a ``LinkError`` where one of the engine's own connections to a source fails."""
+    try:
+        yield
+    except SqlError as error:
+        if error.sqlstate == _CONNECTION_FAILURE:
+            raise LinkError(str(error)) from error
+        raise
+
+
+@contextmanager
+def _any_as_link_error() -> Iterator[None]:
     try:
         yield
     except AlreadyOpen as error:
@@ -84,7 +96,7 @@ def _psycopg() -> Any:
     return psycopg
 
 
-def _tls_defaults(given: dict[str, str]) -> dict[str, str]:
+def tls_defaults(given: dict[str, str]) -> dict[str, str]:
     """The parameters that verify a server on another machine, unless the user has chosen an ``sslmode``.
 
     By default libpq falls back to plain text, and gives the superuser's password to whoever asks for it.
@@ -109,7 +121,7 @@ class _Server:
 
     def __init__(self, url: str) -> None:
         self._psycopg = _psycopg()
-        tls = _tls_defaults(self._psycopg.conninfo.conninfo_to_dict(url))
+        tls = tls_defaults(self._psycopg.conninfo.conninfo_to_dict(url))
         self._connection = self._psycopg.connect(url, autocommit=True, connect_timeout=_TIMEOUT_S, **tls)
 
     def fetch(self, request: bytes) -> bytes:

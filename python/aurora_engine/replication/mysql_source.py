@@ -6,7 +6,6 @@ import os
 import secrets
 import ssl
 from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
@@ -16,12 +15,11 @@ from aurora_engine._util.encodings import Undecodable, text_lines
 from aurora_engine._util.urls import is_loopback
 from aurora_engine.exceptions import InvalidOption, ReplicationStopped, SqlError
 from aurora_engine.replication import state
-from aurora_engine.replication.links import LinkError
+from aurora_engine.replication.links import LinkError, as_link_error
 
 SCHEME = "mysql://"
 _PORT = 3306
 _BATCH_ROWS = 1000
-_CONNECTION_FAILURE = "08006"
 _NO_TLS, _SYSTEM_TLS = "off", "system"
 
 
@@ -80,16 +78,6 @@ def _login(source: str) -> tuple[str, int, str, str, bytes | None, int]:
     return parts.hostname or "", parts.port or _PORT, unquote(parts.username or ""), password, authorities, server_id
 
 
-@contextmanager
-def _as_link_error() -> Iterator[None]:
-    try:
-        yield
-    except SqlError as error:
-        if error.sqlstate == _CONNECTION_FAILURE:
-            raise LinkError(str(error)) from error
-        raise
-
-
 def check_login(cluster: _engine.Cluster, source: str, position: str) -> None:
     """Connects to a source once, and applies nothing."""
     try:
@@ -112,10 +100,10 @@ class MySqlApplier:
 
     def __init__(self, cluster: _engine.Cluster, stored: state.State, *, waits: bool = True) -> None:
         source, position = stored[state.SOURCE], stored[state.BINLOG_POSITION]
-        with _as_link_error():
+        with as_link_error():
             self._applier = _engine.MySqlApplier(cluster, _login(source), position, waits, [(state.SOURCE, source)])
 
     def apply(self, most: int) -> int | None:
         """Applies up to ``most`` transactions, and returns their number. Unless it waits, ``None`` ends the log."""
-        with _as_link_error():
+        with as_link_error():
             return self._applier.apply(most)

@@ -293,4 +293,6 @@ def _health_of(cluster: ClusterCore) -> dict[str, str]:
     # The backup has a field of its own, so that a load balancer keeps a writer whose backup has stalled.
     backup = {} if status.backup is None else {"backup": status.backup.problem or "ok"}
     replication = {} if status.replication is None else {"replication": status.replication.problem or "ok"}
+    if status.subscriptions:
+        replication = {"replication": next(filter(None, (of.problem for of in status.subscriptions)), "ok")}
     return {"status": problem_of(cluster, status) or "ok", **backup, **replication}

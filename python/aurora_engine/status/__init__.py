@@ -13,7 +13,7 @@ from aurora_engine._util import html
 from aurora_engine._util.text import plural, printable
 from aurora_engine.backup import BackupStatus, DrillReport, RestoreStatus
 from aurora_engine.history import BacktrackWindow
-from aurora_engine.replication.state import ReplicationStatus
+from aurora_engine.replication.state import ReplicationStatus, SubscriptionStatus
 
 _UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
 
@@ -255,6 +255,8 @@ class Status:
     """An alarm: the folders in which nodes keep records that a recovery has missed, and that may hold acknowledged
     commits. ``au.open(folder, salvage=True, read_only=True)`` reads one, and removing it ends the alarm. In a
     distributed cluster, the node's ``HOST:PORT:`` precedes the path."""
+    subscriptions: tuple[SubscriptionStatus, ...] = ()
+    """How each subscription of a writable cluster follows its source."""
 
     @property
     def live_bytes(self) -> int | None:
@@ -290,6 +292,7 @@ class Status:
             lines.append(f"  restore   {self.restore}")
         if self.replication is not None:
             lines.append(f"  role      {self.replication}")
+        lines += [f"  follows   subscription {subscription}" for subscription in self.subscriptions]
         for instance in self.instances:
             behind = "" if instance.role == "writer" else f", {instance.lag_ms:.1f} ms behind"
             lines.append(

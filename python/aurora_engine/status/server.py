@@ -54,6 +54,8 @@ def background_problems(status: Status) -> list[str]:
         found.append(f"the restore is incomplete: {restore.last_error}")
     if replication is not None and replication.problem is not None:
         found.append(f"{replication.problem}: {replication.error or 'check its load and the network'}")
+    failing = (one for one in status.subscriptions if one.problem is not None)
+    found += [f"{one.problem}: {one.error or 'check its load and the network'}" for one in failing]
     return found
 
 

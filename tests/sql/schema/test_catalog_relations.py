@@ -12,6 +12,7 @@ COLUMNS = """
     JOIN pg_type t ON t.oid = atttypid
     WHERE nspname IN ('pg_catalog', 'information_schema') AND relkind IN ('r', 'v') AND attnum > 0 ORDER BY 1, attnum"""
 OUR_OWN = {"pg_catalog.aurora_stat_statements", "pg_catalog.aurora_stat_statements_info"}
+OUR_OWN |= {"pg_catalog.aurora_stat_subscription"}
 # The manual lists these differences.
 AS_TEXT = dict.fromkeys(["pg_node_tree", "pg_ndistinct", "pg_dependencies", "pg_mcv_list"], "text")
 AS_TEXT |= dict.fromkeys(["aclitem[]", "anyarray", "pg_statistic[]"], "text[]")
