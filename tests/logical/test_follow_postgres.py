@@ -2,8 +2,10 @@
 
 import contextlib
 import json
+import re
 import signal
 import subprocess
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -37,13 +39,16 @@ def assert_mirrors(source: Source, db: au.Cluster) -> None:
     for (table,) in source.sql("SELECT oid::regclass::text FROM pg_class WHERE relkind = 'r' AND oid >= 16384"):
         assert texts(query_of(db, source.name), table) == texts(source.sql, table), table
     with db.serve("127.0.0.1", 0, trust=True) as server:
-        assert dumped(f"postgresql://admin@127.0.0.1:{server.port}/{source.name}") == dumped(source.url)
+        own, theirs = dumped(f"postgresql://admin@127.0.0.1:{server.port}/{source.name}"), dumped(source.url)
+    assert own == theirs, (own - theirs, theirs - own)
 
 
-def dumped(url: str) -> list[str]:
+def dumped(url: str) -> Counter[str]:
     command = [postgres.programs_or_skip() / "pg_dump", "-s", "--no-publications", "--no-subscriptions", url]
-    lines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
-    return sorted(line for line in lines if line and not line.startswith(("--", "\\", "COMMENT ON EXTENSION")))
+    text = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+    # A mirror does not keep the names of these constraints.
+    lines = re.sub(r"CONSTRAINT \w+ NOT NULL", "NOT NULL", text).splitlines()
+    return Counter(line for line in lines if line and not line.startswith(("--", "\\", "COMMENT ON EXTENSION")))
 
 
 def assert_untouched(source: Source) -> None:
@@ -153,7 +158,7 @@ def test_an_interrupted_start_is_undone(source, cluster_dir, number):
     if number == signal.SIGTERM:
         assert_untouched(source)
     assert run("follow-postgres", cluster_dir, source.url).returncode == 0
-    assert (len(source.slots()), len(source.sql("SELECT FROM pg_publication"))) == (1, 1)
+    assert (len(source.slots()), len(source.sql("SELECT 1 FROM pg_publication"))) == (1, 1)
 
 
 CHANGES = {

@@ -58,7 +58,7 @@ def test_each_change_is_applied_once_across_a_restart_of_each_side(source, clust
 
 @pytest.mark.crash
 def test_a_server_follows_across_the_death_of_its_writer(source, cluster_dir):
-    with serving(cluster_dir, "--trust", "--replicas", "1") as served:
+    with serving(cluster_dir, "--trust", "--replicas", "1", "--http-port", "0") as served:
         writer, _ = served.instances("writer", "replica")
         query = query_at(served.url)
         for statement in TABLES:

@@ -221,10 +221,12 @@ def test_tls_and_scram(db, tmp_path):
 
         assert "does not offer TLS" in refusal(f"{own.url}?sslmode=require")
         assert "channel binding" in refusal(f"{own.url}?channel_binding=require")
+        password = psycopg.conninfo.conninfo_to_dict(own.url)["password"]
+        own.sql(f"SET password_encryption = 'scram-sha-256'; ALTER ROLE CURRENT_USER PASSWORD '{password}'")
         files = self_signed(home)
         for path in files.values():
             shutil.chown(path, home.stat().st_uid)
-        (home / "data" / "pg_hba.conf").write_text("hostssl all all 127.0.0.1/32 scram-sha-256")
+        (home / "data" / "pg_hba.conf").write_text("hostssl all all 127.0.0.1/32 scram-sha-256\n")
         server.stop(signal.SIGINT)
         server.command += ["--ssl=on", f"--ssl_cert_file={files['tls_cert']}", f"--ssl_key_file={files['tls_key']}"]
         server.start()

@@ -198,8 +198,8 @@ class PostgresFollowing(MySqlFollowing):
         """Waits until the follower has the source's present rows and schema. Returns what it cannot hold."""
         # A new follower begins with a look at the schema, and forgets the pause after an error.
         errors = dict.fromkeys((state.APPLY_ERROR, state.LINK_ERROR))
+        subscription.update({state.RUN: new_run(), **errors}, {state.RUN: subscription.read().get(state.RUN, "")})
         while True:
-            subscription.update({state.RUN: new_run(), **errors}, {state.RUN: subscription.read().get(state.RUN, "")})
             with source.snapshot(subscription.connect) as taken, taken.link() as link:
                 wanted, faults = mirror.wanted_schema(link)
             while source.parse_lsn((entries := self._running(subscription).read())[state.POSITION]) < taken.lsn or (

@@ -144,6 +144,7 @@ class TimeTravel(_engine.Cluster):
             clone_at=None if at is None else plain(at),
         )
         upgrade_catalog(clone)
+        clone._watch_subscriptions(is_named=False)  # noqa: SLF001
         return clone
 
     def changes(

@@ -14,6 +14,7 @@ use aurora_sql::{
 
 use crate::incoming::Incoming;
 use crate::socket::{Socket, before_long_wait, terminated};
+use crate::subscribe::is_at_source;
 use crate::workers::{self, Duty, Pause};
 
 /// How often a running statement looks whether its client is still there, and a COPY that waits whether it is canceled.
@@ -230,7 +231,7 @@ impl<O> Peer<O> {
             SqlState::ADMIN_SHUTDOWN,
             TRANSACTION_TIMEOUT,
         ];
-        self.is_out_of_step.get() || states.contains(&error.state())
+        self.is_out_of_step.get() || (states.contains(&error.state()) && !is_at_source(error))
     }
 
     /// Why the running statement should stop, if it should.

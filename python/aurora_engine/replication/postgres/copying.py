@@ -135,6 +135,9 @@ def _copy_all(
                 with suppress(RewrittenError):
                     table = waiting.get_nowait()
                     with subscription.batch() as batch:
+                        if subscription.digest is not None:
+                            # A read-only cluster can number rows without a key only in a table that is new.
+                            batch.query(f"TRUNCATE {quoted(*table.name)}")
                         table.copy(link, taken.lsn, batch)
                         batch.commit(subscription.named(expected), [])
 

@@ -37,6 +37,12 @@ impl Txn {
             .push((table, next));
     }
 
+    /// The last value that [`Txn::mirror_counter_value`] has queued for a table.
+    pub fn mirrored_counter_value(&self, table: &str) -> Option<i64> {
+        let queued = &self.applied.as_ref()?.auto_values;
+        queued.iter().rfind(|of| of.0 == table).map(|of| of.1)
+    }
+
     /// As [`Txn::mirror_counter_value`], and also queues the counter's `is_called` flag (as in PostgreSQL's `setval`).
     pub fn mirror_counter(&mut self, table: &str, CounterState { next, is_called }: CounterState) {
         let uncalled = is_called.map(|is_called| if is_called { 0 } else { -next });

@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_session::Host;
 use aurora_sql::subscriptions::ConnectionInfo;
 use aurora_sql::{SourceLink, SourceRows};
@@ -20,6 +20,7 @@ const CONNECT_TIME: Duration = Duration::from_secs(10);
 const READ_BYTES: usize = 128 << 10;
 const HEADER_BYTES: usize = 5;
 const COPY_BOTH_TAG: u8 = b'W';
+const AT_SOURCE: &str = "connection to the publisher";
 
 pub(super) fn unexpected() -> Error {
     broken("the source does not speak PostgreSQL's protocol")
@@ -48,7 +49,22 @@ pub struct PostgresLink {
 
 /// Lets `CREATE SUBSCRIPTION` and its relatives reach their source.
 pub fn install_source_connector() {
-    aurora_sql::install_connector(|info, host| Ok(Box::new(PostgresLink::open(info, true, host)?)));
+    aurora_sql::install_connector(|info, host| {
+        let link = PostgresLink::open(info, true, host).map_err(at_source)?;
+        Ok(Box::new(link))
+    });
+}
+
+fn at_source(error: Error) -> Error {
+    match error.state() {
+        SqlState::CONNECTION_FAILURE => error.with(Field::Context, AT_SOURCE),
+        _ => error,
+    }
+}
+
+/// Whether it is the connection to a source that has failed, and not that of the client.
+pub(crate) fn is_at_source(error: &Error) -> bool {
+    (error.field(Field::Context)).is_some_and(|text| text.starts_with(AT_SOURCE))
 }
 
 fn connect(info: &ConnectionInfo) -> Result<Transport> {
@@ -210,8 +226,8 @@ impl PostgresLink {
 
 impl SourceLink for PostgresLink {
     fn query(&mut self, text: &str, host: &dyn Host) -> Result<SourceRows> {
-        self.start(text, host)?;
-        self.finish(host)
+        self.start(text, host).map_err(at_source)?;
+        self.finish(host).map_err(at_source)
     }
 }
 

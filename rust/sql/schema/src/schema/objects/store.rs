@@ -174,7 +174,11 @@ impl Ddl<'_> {
         if self.settings.mirrors_source() {
             let objects = self.catalog()?.objects()?.0;
             let used = objects.all().map(|object| i64::from(object.oid)).max();
-            let next = self.step(|engine, _| engine.peek_auto_value(&table))?;
+            // The counter moves only at the commit.
+            let next = self.step(|engine, txn| {
+                let queued = txn.mirrored_counter_value(&table.name);
+                queued.map_or_else(|| engine.peek_auto_value(&table), Ok)
+            })?;
             let oid = next.max(used.unwrap_or(0) + 1);
             return self
                 .mirror_counter_value(&table, oid + 1)
