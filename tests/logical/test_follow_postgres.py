@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 import aurora_engine as au
+from aurora_engine.exceptions import ReplicationStopped
 from tests.cli.serving import PROGRAM, serving
 from tests.logical.source import (
     POSTGRES_15,
@@ -220,7 +221,7 @@ def test_a_new_table_without_a_replica_identity_is_reported_and_not_published(so
     assert [(one.table, one.rows) for one in db.compare_with_postgres() if not one.is_equal] == [
         ("public.keyless", None)
     ]
-    with pytest.raises(au.ReplicationStopped, match="keyless"):
+    with pytest.raises(ReplicationStopped, match="keyless"):
         db.promote()
     source.sql("ALTER TABLE keyless ADD PRIMARY KEY (n)")
     db.promote()
@@ -257,14 +258,14 @@ def test_an_owner_of_the_tables_can_follow_postgresql_15_and_promote_without_it(
         own.sql(f"CREATE ROLE mover LOGIN PASSWORD 'word'; ALTER DATABASE {own.name} OWNER TO mover")
         own.sql("SET ROLE mover; CREATE TABLE t (id serial PRIMARY KEY, m int GENERATED ALWAYS AS (id * 2) STORED)")
         url = f"{server.url(own.name, 'mover')}?password=word"
-        with pytest.raises(au.ReplicationStopped, match="REPLICATION"):
+        with pytest.raises(ReplicationStopped, match="REPLICATION"):
             db.follow_postgres(url)
         own.sql("ALTER ROLE mover REPLICATION; INSERT INTO t DEFAULT VALUES")
         db.follow_postgres(url)
         own.sql("INSERT INTO t DEFAULT VALUES; ALTER TABLE t ADD n int DEFAULT 5; INSERT INTO t DEFAULT VALUES")
         assert all(one.is_equal for one in db.compare_with_postgres())
         server.stop()
-        with pytest.raises(au.ReplicationStopped, match="no-catch-up"):
+        with pytest.raises(ReplicationStopped, match="no-catch-up"):
             db.promote()
         db.promote(catch_up=False)
         assert "pg_drop_replication_slot" in caplog.text

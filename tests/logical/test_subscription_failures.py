@@ -6,6 +6,7 @@ import pytest
 
 import aurora_engine as au
 from tests.cli.serving import connect, serving
+from tests.distributed.in_process import Storage
 from tests.logical.source import (
     Query,
     assert_equal,
@@ -18,7 +19,7 @@ from tests.logical.source import (
     texts,
     writing,
 )
-from tests.support import eventually
+from tests.support import PATIENCE_S, eventually
 
 # A row that is applied twice shows in the first, which has no key.
 TABLES = ("CREATE TABLE history (n int)", "CREATE TABLE total (id int PRIMARY KEY, n bigint)")
@@ -85,6 +86,20 @@ def test_a_member_that_is_not_the_owner_can_subscribe(source, cluster_dir):
         subscribe(source, member)
         source.sql(change(2))
         assert_equal(source, query_of(member), "history", "total")
+
+
+def test_a_distributed_cluster_follows_across_a_change_of_its_writer(source, tmp_path):
+    with Storage(tmp_path) as storage:
+        where = {"path": storage.url_for(""), "tls": storage.tls, "shared": True, "lease": PATIENCE_S}
+        with au.open(**where) as db:
+            create_both(source, db, *TABLES)
+            source.sql(change(1))
+            subscribe(source, db)
+            source.sql(change(2))
+            catch_up(source, query_of(db))
+        source.sql(change(3))
+        with au.open(**where) as db, au.open(**where) as member:
+            assert_equal(source, query_of(member), "history", "total")
 
 
 def test_a_clone_leaves_the_slot_to_its_original(source, cluster_dir, tmp_path):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import datetime as dt
 import os
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 from aurora_engine import _engine
 from aurora_engine._util.arguments import MIB, check_flag, check_path_or_memory, cluster_place, invalid_option
@@ -30,6 +30,10 @@ from aurora_engine.history import (
 
 class TimeTravel(_engine.Cluster):
     """The methods of ``Cluster`` that keep past states and return to them."""
+
+    if TYPE_CHECKING:
+
+        def _watch_subscriptions(self, *, is_named: bool) -> None: ...
 
     def backtrack(self, to: Moment | None = None, *, use_earliest: bool = False) -> Backtrack:
         """Rewinds the whole cluster in place to a point in time. The time taken does not depend on how much is undone.
