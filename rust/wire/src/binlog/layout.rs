@@ -32,7 +32,7 @@ mod field {
     pub const LABELS: u8 = 6;
     pub const KEY: u8 = 8;
     pub const KEY_WITH_PREFIXES: u8 = 9;
-    pub const LABEL_CHARSETS: u8 = 11;
+    pub const DEFAULT_LABEL_CHARSET: u8 = 10;
     pub const VISIBILITY: u8 = 12;
 }
 
@@ -249,9 +249,9 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 8] {
         mut names,
         mut labels,
         mut set_labels,
-        mut label_charsets,
         mut key,
-    ] = [(); 6].map(|()| Vec::<u8>::new());
+    ] = [(); 5].map(|()| Vec::<u8>::new());
+    let mut label_charsets = Vec::new();
     for column in &table.columns {
         names.put_lenenc_str(column.name.as_bytes());
         let collation = column.collation.id().into();
@@ -262,7 +262,7 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 8] {
                 } else {
                     &mut labels
                 };
-                label_charsets.put_lenenc_int(collation);
+                label_charsets.push(collation);
                 labels.put_lenenc_int(own.len() as u64);
                 for label in own {
                     labels.put_lenenc_str(&column.collation.charset().encode(label));
@@ -286,7 +286,7 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 8] {
         (field::SIGNEDNESS, signs(table.columns.iter())),
         (field::CHARSETS, charsets),
         (field::NAMES, names),
-        (field::LABEL_CHARSETS, label_charsets),
+        (field::DEFAULT_LABEL_CHARSET, with_exceptions(&label_charsets)),
         (field::SET_LABELS, set_labels),
         (field::LABELS, labels),
         (
@@ -305,6 +305,21 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 8] {
             ),
         ),
     ]
+}
+
+/// The first collation, then the index and the collation of each column that has another. MySQL writes this form unless
+/// a plain list is shorter, and some consumers can read only this one for enums.
+fn with_exceptions(collations: &[u64]) -> Vec<u8> {
+    let mut out = Vec::new();
+    for (index, collation) in (0..).zip(collations) {
+        if index == 0 {
+            out.put_lenenc_int(*collation);
+        } else if *collation != collations[0] {
+            out.put_lenenc_int(index);
+            out.put_lenenc_int(*collation);
+        }
+    }
+    out
 }
 
 /// A bit for each number column, which is set if it is unsigned.
