@@ -87,6 +87,7 @@ nav:
           - reference/sql/settings.md
           - reference/sql/monitoring.md
           - reference/sql/subscriptions.md
+          - reference/sql/publications.md
       - MySQL's dialect:
           - reference/mysql.md
           - reference/mysql/differences.md

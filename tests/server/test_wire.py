@@ -100,7 +100,7 @@ def test_a_broken_frame_ends_the_connection(wire, data):
         (startup(user=""), "FATAL 28000"),
         (startup(user="nobody"), "FATAL 28000"),
         (startup(database="nope"), "FATAL 3D000"),
-        (startup(replication="database"), "FATAL 0A000"),
+        (startup(replication="true"), "FATAL 0A000"),
         (startup(client_encoding="JOHAB"), "FATAL 0A000"),
     ],
 )

@@ -29,7 +29,7 @@ class ChangeLogging(_engine.Cluster):
             isinstance(retention, dt.timedelta) and dt.timedelta() < retention <= RETENTION_MAX
         ):
             raise invalid_option("retention", "a datetime.timedelta above 0 and up to 90 days", repr(retention))
-        while (log := self.change_log()) is None or retention not in (None, log.retention):
+        while (log := self.change_log()) is None or not log.retention or retention not in (None, log.retention):
             _engine.set_change_log(self, (retention or RETENTION) // dt.timedelta(microseconds=1))
         return log
 

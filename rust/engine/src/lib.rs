@@ -151,6 +151,7 @@ pub use changes::format::{
 };
 pub use changes::purge::PurgeBefore;
 pub use changes::read::{LogBounds, LogReply, LogRequest};
+pub use changes::slots::{CHANGES_PER_POSITION, LOG_SLOTS, LogHold, slot_schema};
 pub use changes::tables::{
     Chunk, LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, RETENTION, STARTED, chunk_schema,
 };

@@ -17,6 +17,7 @@
 //! | `peer` | a client as a running statement sees it |
 //! | `audit` | tells the audit log of logins |
 //! | `conversation` | the life of a connection in either protocol |
+//! | `logical` | the commands of PostgreSQL's logical replication |
 //! | `postgres`, `mysql` | the protocols |
 //! | `upstream` | a connection to a server that this cluster follows |
 //! | `subscribe` | copies the tables of a PostgreSQL server, and applies their changes |
@@ -31,6 +32,7 @@ mod conversation;
 mod follow;
 mod incoming;
 mod liveness;
+mod logical;
 mod mysql;
 mod peer;
 mod postgres;

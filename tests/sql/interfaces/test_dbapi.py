@@ -66,7 +66,7 @@ def test_placeholders_become_parameters(connection, text, parameters, expected):
         ("SELECT * FROM missing", None, dbapi.ProgrammingError, "42P01"),
         ("SELECT 1 / 0", None, dbapi.DataError, "22012"),
         ("INSERT INTO t VALUES (1)", None, dbapi.IntegrityError, "23505"),
-        ("CREATE PUBLICATION everything", None, dbapi.NotSupportedError, "0A000"),
+        ("CREATE RULE quiet AS ON DELETE TO t DO NOTHING", None, dbapi.NotSupportedError, "0A000"),
     ],
 )
 def test_errors_have_the_standard_classes(connection, text, parameters, kind, sqlstate):

@@ -146,8 +146,8 @@ def test_errors_have_a_code_and_keep_the_class_of_the_engine(db):
     with pytest.raises(ex.DuplicateKey) as duplicate:
         db.sql("INSERT INTO t VALUES (1)")
     assert pickle.loads(pickle.dumps(duplicate.value)).sqlstate == "23505"
-    with pytest.raises(au.SqlError, match="CREATE PUBLICATION is not supported"):
-        db.sql("CREATE PUBLICATION everything")
+    with pytest.raises(au.SqlError, match="CREATE RULE is not supported"):
+        db.sql("CREATE RULE quiet AS ON DELETE TO t DO NOTHING")
     assert sqlstate(db, "BEGIN") == sqlstate(db, "SET timezone = 'UTC'") == "0A000"
 
 

@@ -115,7 +115,7 @@ def test_a_syntax_error_has_its_position_in_characters(db, statement, position):
 @pytest.mark.parametrize(
     ("statement", "name"),
     [
-        ("CREATE PUBLICATION everything", "CREATE PUBLICATION"),
+        ("CREATE RULE quiet AS ON DELETE TO t DO NOTHING", "CREATE RULE"),
     ],
 )
 def test_an_unsupported_statement_is_refused_by_name(db, statement, name):

@@ -101,7 +101,6 @@ def test_no_error_quotes_a_password(db, statement):
 
 def test_what_is_not_enforced_is_refused(db):
     statements = [
-        "CREATE ROLE x REPLICATION",
         f"CREATE ROLE x PASSWORD 'md5{'0' * 32}'",
         "GRANT EXECUTE ON FUNCTION now TO ann",
         "GRANT USAGE ON TYPE text TO ann",

@@ -97,6 +97,7 @@ pub use ddl::alter::column_position;
 pub use ddl::appender::Appender;
 pub use ddl::build::{index_named, index_spec};
 pub use ddl::editor::SchemaEditor;
+pub use ddl::replacement::is_only_rewritten;
 pub use ddl::statistics::TableStatistics;
 pub use ddl::table_builder::{ExplicitValues, TableBuilder};
 pub use error::{Error, LogFault, Result};

@@ -7,6 +7,7 @@ use aurora_page::{ObjectId, PageKind, put_length_prefixed, put_varint};
 use aurora_proto::Volume;
 
 use crate::changes::format::{EntryHeader, encode_definition, put_schema_change, tag};
+use crate::changes::slots::{CHANGES_PER_POSITION, LOG_SLOTS};
 use crate::changes::tables::{LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, last_id};
 use crate::engine::Engine;
 use crate::engine::log_head::{DefinitionLocation, LogHead};
@@ -101,12 +102,14 @@ impl Edit<'_> {
 
     fn log_tables(&self) -> Attempt<Option<Arc<LogTables>>> {
         let both = (self.table_if_any(LOG_ENTRIES)?).zip(self.table_if_any(LOG_ATTACHMENTS)?);
-        Ok(both.map(|(entries, attachments)| {
-            Arc::new(LogTables {
-                entries,
-                attachments,
-            })
-        }))
+        let Some((entries, attachments)) = both else {
+            return Ok(None);
+        };
+        Ok(Some(Arc::new(LogTables {
+            entries,
+            attachments,
+            slots: self.table_if_any(LOG_SLOTS)?,
+        })))
     }
 
     #[cold]
@@ -244,9 +247,14 @@ impl Edit<'_> {
         // A writer's first entry uses its commit time as its position. Commit times rise across all timelines, and
         // faster than positions do. So this is above every earlier position, and a consumer from an abandoned timeline
         // cannot find its own position here [22].
-        let position = match head.is_continued {
-            true => head.last + 1,
-            false => (head.last + 1).max(self.time_us.max(0) as u64),
+        let highest = (head.last + 1).max(self.time_us.max(0) as u64);
+        let attached_bytes: u64 = effects.spooled.iter().map(|of| of.bytes).sum();
+        // A consumer may get an update as two changes, and no change in an attachment has fewer than two bytes.
+        let changes_max = 2 * effects.row_count + attached_bytes / 2;
+        let position = match (head.is_continued, &log.slots) {
+            (true, None) => head.last + 1,
+            (true, Some(_)) => highest.min(head.last + 1 + changes_max / CHANGES_PER_POSITION),
+            (false, _) => highest,
         };
         let loads = || {
             let spooled = effects.spooled.iter();
@@ -278,7 +286,6 @@ impl Edit<'_> {
         };
         entry[..EntryHeader::BYTES].copy_from_slice(&header.encode());
         self.put_chunks(&log.entries, (position as i64, 0), &entry)?;
-        let attached_bytes: u64 = effects.spooled.iter().map(|of| of.bytes).sum();
         Ok(Appended {
             position,
             is_continued: attached_bytes < JUMP_AFTER_BYTES,

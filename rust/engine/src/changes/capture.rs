@@ -76,6 +76,7 @@ impl Edit<'_> {
             return Ok(());
         }
         let effects = &mut self.effects;
+        effects.row_count += 1;
         effects.row_bytes += before
             .into_iter()
             .chain(after)

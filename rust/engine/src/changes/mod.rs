@@ -13,6 +13,7 @@
 //! | `attachment` | writes row changes ahead of their commit |
 //! | `spool` | logs a tree that was built outside of a commit |
 //! | `read` | serves a consumer's requests |
+//! | `slots` | the consumers that keep entries from being purged |
 //! | `purge` | deletes old entries |
 
 pub(crate) mod append;
@@ -21,5 +22,6 @@ pub(crate) mod capture;
 pub(crate) mod format;
 pub(crate) mod purge;
 pub(crate) mod read;
+pub(crate) mod slots;
 pub(crate) mod spool;
 pub(crate) mod tables;

@@ -4,6 +4,7 @@ use aurora_proto::Volume;
 
 use crate::changes::format::EntryHeader;
 use crate::changes::read::entry_from;
+use crate::changes::slots::holds;
 use crate::changes::tables::{RETENTION, first_from, key_of, last_id, setting, visit_from};
 use crate::engine::Engine;
 use crate::engine::claims::MtrConcurrency;
@@ -18,9 +19,10 @@ const CHUNKS_MAX: usize = 256;
 
 /// Which entries a purge deletes. It always keeps the newest one.
 #[derive(Clone, Copy, Debug)]
-pub enum PurgeBefore {
-    /// Entries whose retention period has expired at this time, in microseconds.
-    RetentionAt(i64),
+pub enum PurgeBefore<'a> {
+    /// Entries whose retention period has expired at this time, in microseconds, and that no replication slot needs.
+    /// The slots with these names do not count.
+    RetentionAt(i64, &'a [String]),
     /// Entries before this log position.
     Position(u64),
 }
@@ -29,13 +31,13 @@ type Keys = Vec<(i64, i64)>;
 
 impl<V: Volume> Engine<V> {
     /// Deletes one batch of chunks. Returns `None` once nothing is left to delete.
-    pub fn purge_changes(&self, before: PurgeBefore, now_us: i64) -> Attempt<Option<Commit>> {
+    pub fn purge_changes(&self, before: PurgeBefore<'_>, now_us: i64) -> Attempt<Option<Commit>> {
         let Some(log) = self.policy(MtrConcurrency::Concurrent, now_us)?.log else {
             return Ok(None);
         };
         let (position, time_us) = match before {
             PurgeBefore::Position(position) => (position, i64::MAX),
-            PurgeBefore::RetentionAt(at) => match setting(&log.entries, RETENTION) {
+            PurgeBefore::RetentionAt(at, _) => match setting(&log.entries, RETENTION) {
                 Some(retention) => (u64::MAX, at.saturating_sub(retention)),
                 None => return Ok(None),
             },
@@ -45,7 +47,12 @@ impl<V: Volume> Engine<V> {
             let Some(log) = edit.effects.policy.log.clone() else {
                 return Ok(());
             };
-            let view = self.view(edit.at);
+            let (view, mut position) = (self.view(edit.at), position);
+            if let (PurgeBefore::RetentionAt(_, released), Some(slots)) = (before, &log.slots) {
+                let held = holds(&view, slots)?.into_iter();
+                let held = held.filter(|hold| !released.contains(&hold.name));
+                position = held.fold(position, |least, hold| least.min(hold.position + 1));
+            }
             let (table, keys) = match old_entries(&view, &log.entries, position, time_us)? {
                 keys if keys.is_empty() => (
                     &log.attachments,

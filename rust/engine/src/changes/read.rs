@@ -123,7 +123,7 @@ pub(crate) fn entry_from(
     }
 }
 
-fn bounds(view: &View<'_>, entries: &Table) -> Attempt<LogBounds> {
+pub(crate) fn bounds(view: &View<'_>, entries: &Table) -> Attempt<LogBounds> {
     let (first, oldest) = entry_from(view, entries, 0)?;
     let (last, newest) = entry_from(view, entries, last_id(view, entries)?)?;
     Ok(LogBounds {

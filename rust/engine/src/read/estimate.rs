@@ -66,6 +66,17 @@ impl<V: Volume> Engine<V> {
         low: &[u8],
         high: Option<&[u8]>,
     ) -> Attempt<f64> {
+        Ok(self.estimate_range(at, tree, low, high)?.0)
+    }
+
+    /// Estimates the rows of a range, and the leaves between its first and its last one.
+    pub(crate) fn estimate_range(
+        &self,
+        at: Lsn,
+        tree: &Table,
+        low: &[u8],
+        high: Option<&[u8]>,
+    ) -> Attempt<(f64, f64)> {
         let view = self.view(at);
         tree.check_not_dropped(at)?;
         let (mut first, mut last) = (tree.root, tree.root);
@@ -96,7 +107,7 @@ impl<V: Volume> Engine<V> {
                 None => left.child(start + 1),
             };
             let Some(children) = left.child(start).zip(right.child(end)) else {
-                return Ok(items);
+                return Ok((items, between));
             };
             // Descend one level. `items` includes the first path's child but not the last path's, so subtract one to
             // count the pages between them.

@@ -8,10 +8,12 @@ use smallvec::SmallVec;
 
 use crate::schema::table::Table;
 
-/// The two tables of the change log.
+/// The tables of the change log.
 pub(crate) struct LogTables {
     pub entries: Arc<Table>,
     pub attachments: Arc<Table>,
+    /// Set once there has been a replication slot.
+    pub slots: Option<Arc<Table>>,
 }
 
 /// Maps a table's id to its *writer table*, if it has one: a hidden table that records which transaction last wrote
@@ -80,6 +82,7 @@ pub(crate) struct Effects {
     /// Encoded row changes, by table.
     pub rows: Vec<(Arc<Table>, Vec<u8>)>,
     pub row_bytes: u64,
+    pub row_count: u64,
     pub spooled: Vec<Spooled>,
     /// The new values of auto-increment counters, encoded as in `LogEvent::Numbers`.
     pub auto_values: Vec<(ObjectId, i64)>,

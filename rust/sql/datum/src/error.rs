@@ -333,7 +333,8 @@ impl Error {
         Error::new(SqlState::INVALID_TEXT_REPRESENTATION, message).with_detail(detail)
     }
 
-    pub(crate) fn invalid_parameter(message: impl Into<String>) -> Error {
+    /// The error for an argument or an option with an invalid value.
+    pub fn invalid_parameter(message: impl Into<String>) -> Error {
         SqlState::INVALID_PARAMETER_VALUE.error(message)
     }
 

@@ -5,11 +5,13 @@
 //! | module | contents |
 //! |---|---|
 //! | `execute` | runs plans |
+//! | `logical` | replication slots and their changes, which the functions of `execute` give too |
 //! | `stored` | computes the expressions of a table's definition for the engine |
 
 #![allow(missing_docs, reason = "only the other SQL crates use these items")]
 
 mod execute;
+pub mod logical;
 pub mod stored;
 
 pub use execute::*;

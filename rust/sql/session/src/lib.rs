@@ -42,6 +42,7 @@ pub use aurora_sql_catalog::subscriptions;
 pub use aurora_sql_catalog::{
     DEFAULT_DATABASE, FullName, HostTable, SqlColumn, declared_type, kind_of_object, primary_index,
 };
+pub use aurora_sql_execute::logical;
 pub use aurora_sql_execute::stored::TextColumn;
 pub use aurora_sql_execute::{HostRows, RowFile, RowsWritten, statement_timeout};
 pub use aurora_sql_plan::{BaseColumn, ColumnOrigin, FieldType, MySqlField, OutputColumn};
@@ -57,13 +58,14 @@ pub use aurora_sql_syntax::mysql::{
 pub use aurora_sql_syntax::password::{MySqlVerifier, Verifier};
 pub use aurora_sql_syntax::{Dialect, check_syntax, split, statements};
 pub use aurora_sql_system::client::{
-    Activity, Client, Encryption, Notice, Notification, Registration, ServerView, Signal,
+    Activity, Client, Encryption, Notice, Notification, Registration, SenderProgress, ServerView, Signal,
     Transport, Usage, count_statements_of_thread, is_standby,
 };
 pub use aurora_sql_system::mysql::LoggedProgram;
-pub use aurora_sql_system::settings::{LoggedSettings, MYSQL_VERSION};
+pub use aurora_sql_system::settings::{LoggedSettings, MYSQL_VERSION, parse_number};
 pub use session::install_sql_calls;
 pub use session::{AppliedNumbers, Cell, SourceTable, Subscribed, Subscriber, Target};
 pub use session::{BinaryLog, CallResult, ClientFiles, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED, TRANSACTION_TIMEOUT};
+pub use session::{SlotSnapshot, install_sql_calls};

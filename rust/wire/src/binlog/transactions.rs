@@ -7,7 +7,7 @@ use aurora_datum::{Error, Result};
 use aurora_engine::{LogEntry, LogEvent, RowImages, Table};
 use aurora_page::Value;
 use aurora_session::{ChangeReader, LoadCursor};
-use aurora_sql::OrSql;
+use aurora_sql::logical::{RowStep, visit_load_in_order, visit_rows_in_order};
 use rustc_hash::FxHashMap;
 
 use super::event::{self, Event, kind};
@@ -130,38 +130,27 @@ impl<'a> Encoder<'a> {
         Ok(layout)
     }
 
-    /// A replica checks unique keys after each row. So deletes come first and inserts last, and updates that could take
-    /// each other's values become both.
+    /// Updates that could take each other's values in a unique key become a delete and an insert.
     fn put_rows(&mut self, position: u64, event: &LogEvent, out: &mut Writer<'_>) -> Result<()> {
         match event {
             LogEvent::Rows { table, rows } if !is_internal(table) => {
                 let layout = self.layout(table)?;
                 let splits = rows.iter().filter(|row| layout.moves_unique(row)).count() > 1;
-                let mut events = RowEvents::new(&layout, splits, out);
-                for kind in [kind::DELETE_ROWS, kind::UPDATE_ROWS, kind::WRITE_ROWS] {
-                    events.add(kind, rows)?;
-                }
+                let mut events = RowEvents::new(&layout, out);
+                let is_split = |row: &RowImages| splits && layout.moves_unique(row);
+                visit_rows_in_order(rows, &is_split, &mut |step| events.add(step))?;
                 events.flush()
             }
             LogEvent::Load { table, attachment } if !is_internal(table) => {
                 let layout = self.layout(table)?;
-                let mut events = RowEvents::new(&layout, true, out);
-                for kinds in [
-                    &[kind::DELETE_ROWS][..],
-                    &[kind::UPDATE_ROWS, kind::WRITE_ROWS],
-                ] {
-                    let mut cursor = LoadCursor::new(position, table.clone(), *attachment);
-                    while let Some(rows) = self
-                        .reader
-                        .read_load(&mut cursor, self.interrupt)
-                        .or_sql()?
-                    {
-                        // Row by row, so that the events do not depend on how many rows were fetched at once.
-                        for row in rows.chunks(1) {
-                            kinds.iter().try_for_each(|kind| events.add(*kind, row))?;
-                        }
-                    }
-                }
+                let mut events = RowEvents::new(&layout, out);
+                let start = || LoadCursor::new(position, table.clone(), *attachment);
+                visit_load_in_order(
+                    (&mut self.reader, &start),
+                    Some(&|row| layout.moves_unique(row)),
+                    self.interrupt,
+                    &mut |step| events.add(step),
+                )?;
                 events.flush()
             }
             _ => Ok(()),
@@ -172,45 +161,30 @@ impl<'a> Encoder<'a> {
 /// Gathers the rows of a table into events. Each is a statement of its own, with the table's map before it.
 struct RowEvents<'a, 'w> {
     layout: &'a Layout,
-    splits_updates: bool,
     out: &'a mut Writer<'w>,
     kind: u8,
     body: Vec<u8>,
 }
 
 impl<'a, 'w> RowEvents<'a, 'w> {
-    fn new(layout: &'a Layout, splits_updates: bool, out: &'a mut Writer<'w>) -> Self {
+    fn new(layout: &'a Layout, out: &'a mut Writer<'w>) -> Self {
         RowEvents {
             layout,
-            splits_updates,
             out,
             kind: 0,
             body: Vec::new(),
         }
     }
 
-    /// Adds those of the rows that belong into this kind of event.
-    fn add(&mut self, kind: u8, rows: &[RowImages]) -> Result<()> {
-        for row in rows {
-            let is_update = row.before.is_some()
-                && row.after.is_some()
-                && !(self.splits_updates && self.layout.moves_unique(row));
-            match (kind, &row.before, &row.after) {
-                (kind::UPDATE_ROWS, Some(before), Some(after)) if is_update => {
-                    self.push(kind, &[before, after])?;
-                }
-                (kind::DELETE_ROWS, Some(image), _) | (kind::WRITE_ROWS, _, Some(image))
-                    if !is_update =>
-                {
-                    self.push(kind, &[image])?;
-                }
-                _ => {}
-            }
+    fn add(&mut self, step: RowStep<'_>) -> Result<()> {
+        match step {
+            RowStep::Delete(old) => self.push(kind::DELETE_ROWS, &[old]),
+            RowStep::Update(old, new) => self.push(kind::UPDATE_ROWS, &[old, new]),
+            RowStep::Insert(new) => self.push(kind::WRITE_ROWS, &[new]),
         }
-        Ok(())
     }
 
-    fn push(&mut self, kind: u8, images: &[&Vec<Value>]) -> Result<()> {
+    fn push(&mut self, kind: u8, images: &[&[Value]]) -> Result<()> {
         if kind != self.kind || self.body.len() >= ROWS_BYTES {
             self.flush()?;
             (self.kind, self.body) = (kind, self.layout.rows_head(images.len()));

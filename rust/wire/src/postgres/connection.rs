@@ -3,8 +3,8 @@
 //! The statements of one Query message, and those between two Sync messages, form one transaction unless they begin
 //! or end their own. A statement that is alone runs as it does in process, where it may be retried.
 
-use aurora_datum::{Error, Result, SqlState};
-use aurora_sql::{Session, TransactionStatus};
+use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
+use aurora_sql::{OutputColumn, Session, TransactionStatus};
 use bytes::BytesMut;
 use pgwire::messages::PgWireFrontendMessage as Request;
 use pgwire::messages::extendedquery::{Bind, Execute};
@@ -15,6 +15,7 @@ use super::outgoing::{Bare, Outgoing};
 use super::peer::Peer;
 use crate::conversation::{self, Dialogue};
 use crate::incoming::{MESSAGE_COPIES, is_shortage, violation};
+use crate::logical::Command;
 use crate::peer::Arrival;
 use crate::shared::Place;
 use crate::workers::Pause;
@@ -35,6 +36,8 @@ struct Progress {
     is_last: bool,
     /// The characters before the running statement in its Query message.
     offset: usize,
+    /// Whether a Query message may have a command of logical replication.
+    replicates: bool,
 }
 
 impl State {
@@ -52,9 +55,12 @@ impl Dialogue for State {
     type Out = Outgoing;
 
     fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<State>> {
-        Ok(log_in(place, peer)?.map(|session| State {
+        Ok(log_in(place, peer)?.map(|(session, replicates)| State {
             session,
-            progress: Progress::default(),
+            progress: Progress {
+                replicates,
+                ..Progress::default()
+            },
         }))
     }
 
@@ -261,7 +267,30 @@ impl Connection<'_> {
         ended
     }
 
+    fn replication_command(&mut self, command: &Command, text: &str) -> Result<()> {
+        self.peer.begin_statement(text);
+        if let Some(answer) = command.run(self.session, self.peer, self.peer)? {
+            let column = |(name, ty, _): &(&str, Type, Datum)| OutputColumn {
+                ty: *ty,
+                ..OutputColumn::text(name)
+            };
+            let columns = Vec::from_iter(answer.iter().map(column));
+            let row = Vec::from_iter(answer.into_iter().map(|(.., value)| value));
+            self.peer.out().columns(Some(&columns), &[]);
+            self.peer
+                .out()
+                .row(&row, &columns, &[], &Context::default())?;
+        }
+        self.complete(Some(command.tag()));
+        Ok(())
+    }
+
     fn query(&mut self, text: &str) -> Result<()> {
+        if self.progress.replicates
+            && let Some(command) = Command::parse(text)?
+        {
+            return self.replication_command(&command, text);
+        }
         self.session.close_statement("");
         self.session.close_portal("");
         let mut statements = aurora_sql::statements(text).peekable();

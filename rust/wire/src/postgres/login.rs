@@ -36,8 +36,9 @@ struct Opening {
     parameters: BTreeMap<String, String>,
 }
 
-/// Returns `None` for a connection that only cancels another's statement.
-pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> {
+/// Returns the session, and whether it takes the commands of logical replication. `None` stands for a connection that
+/// only cancels another's statement.
+pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<(Session, bool)>> {
     let server = place.server.clone();
     let Some(Opening {
         version,
@@ -80,6 +81,7 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
         return Err(Error::new(SqlState::INVALID_AUTHORIZATION, message));
     }
     peer.out().authentication(Authentication::Done, &[]);
+    let replicates = wants_replication(parameters.remove("replication"))?;
     place.log_in()?;
     let mut session = Session::login(place.backend.database.clone(), &database, &user, peer)
         .map_err(|error| match error.state() {
@@ -88,6 +90,9 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
             }
             _ => error,
         })?;
+    if replicates {
+        session.slots(peer)?.check_permitted()?;
+    }
     if needs_password {
         session.note_authentication("scram-sha-256");
     }
@@ -117,7 +122,16 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
         Level::Debug,
         format_args!("user {user} has connected to database {database}"),
     );
-    Ok(Some(session))
+    Ok(Some((session, replicates)))
+}
+
+fn wants_replication(parameter: Option<String>) -> Result<bool> {
+    match parameter.as_deref() {
+        None | Some("false" | "off" | "no" | "0") => Ok(false),
+        Some("database") => Ok(true),
+        Some(_) => Err(Error::unsupported("physical replication")
+            .with_hint("for logical replication, name a database and set replication=database")),
+    }
 }
 
 /// Begins TLS if the client has begun its handshake without asking. Returns whether it has.
@@ -285,12 +299,6 @@ fn check_password(place: &Place, peer: &Peer, user: &str) -> Result<()> {
 
 /// The settings among the parameters, after those in `options`.
 fn settings(mut parameters: BTreeMap<String, String>) -> Result<Vec<(String, String)>> {
-    if parameters
-        .remove("replication")
-        .is_some_and(|value| !["false", "off", "no", "0"].contains(&&*value))
-    {
-        return Err(Error::unsupported("PostgreSQL's replication protocol"));
-    }
     let (mut words, mut settings) = (
         split_options(&parameters.remove("options").unwrap_or_default()).into_iter(),
         Vec::new(),

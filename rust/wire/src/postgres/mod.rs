@@ -5,6 +5,7 @@
 //! | `incoming` | a client's messages |
 //! | `outgoing` | the server's messages |
 //! | `peer` | where a statement's rows go, and where COPY reads |
+//! | `replication` | where a stream of logical replication goes |
 //! | `login` | start-up, TLS and passwords |
 //! | `connection` | the simple and the extended query protocol |
 
@@ -13,5 +14,6 @@ mod incoming;
 mod login;
 mod outgoing;
 mod peer;
+mod replication;
 
 pub(crate) use connection::State;

@@ -202,9 +202,14 @@ impl Outgoing {
         });
     }
 
-    pub fn copy_data(&mut self, data: &[u8]) -> Result<()> {
+    pub fn begin_copy_both(&mut self) {
+        self.message(b'W', |out| out.put_slice(&[0; 3]));
+    }
+
+    #[inline]
+    pub fn copy_data(&mut self, parts: &[&[u8]]) -> Result<()> {
         self.large_message(b'd', |out| {
-            out.put_slice(data);
+            parts.iter().for_each(|part| out.put_slice(part));
             Ok(())
         })
     }

@@ -120,7 +120,7 @@ impl Client for Peer {
     }
 
     fn send(&self, record: &[u8]) -> Result<()> {
-        self.out().copy_data(record)?;
+        self.out().copy_data(&[record])?;
         // A COPY commits after its last record.
         self.flush_result(|| true)
     }

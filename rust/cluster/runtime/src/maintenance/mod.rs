@@ -13,6 +13,7 @@ mod reclaim;
 mod repack;
 mod servers;
 pub(crate) mod shrink;
+mod slots;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -67,6 +68,7 @@ pub(crate) struct Maintenance {
     pub(crate) scrubbed_bytes: AtomicU64,
     /// The fraction of the stored bytes that only old page versions need. `None` before the first estimate.
     pub(crate) history_share: Mutex<Option<f64>>,
+    reported_slots: Mutex<slots::Reported>,
 }
 
 /// The state that the thread keeps between rounds.
@@ -123,6 +125,7 @@ impl Maintenance {
             compacted_bytes: AtomicU64::new(0),
             scrubbed_bytes: AtomicU64::new(0),
             history_share: Mutex::default(),
+            reported_slots: Mutex::default(),
         }
     }
 

@@ -56,9 +56,11 @@ impl Maintenance {
         })
     }
 
-    /// Deletes entries of the change log that are older than its retention. Returns whether more may be left.
+    /// Deletes entries of the change log that are older than its retention, unless a slot keeps them. Returns whether
+    /// more may be left.
     pub(super) fn purge_changes_until(&self, deadline: Instant) -> Result<bool> {
-        let before = aurora_engine::PurgeBefore::RetentionAt(retention_clock_us());
+        let released = self.released_slots()?;
+        let before = aurora_engine::PurgeBefore::RetentionAt(retention_clock_us(), &released);
         let should_abort = || self.must_not_commit();
         repeat_until(deadline, || {
             self.instances

@@ -95,6 +95,12 @@ impl SpaceBudget {
         space.for_each(|disk| disk.free = disk.free.saturating_add(each));
     }
 
+    /// The free bytes of the fullest disk.
+    pub(crate) fn least_free(&self) -> u64 {
+        let free = self.space.iter().map(|disk| disk.free);
+        free.min().unwrap_or(u64::MAX)
+    }
+
     /// The bytes that expire if the GC horizon rises to `floor`.
     pub(crate) fn expiring_bytes(&self, floor: Lsn) -> u64 {
         let expiring_bytes = |disk: &DiskSpace| {

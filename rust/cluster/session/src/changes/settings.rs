@@ -13,7 +13,7 @@ use aurora_page::{DataType, Schema, Value};
 use crate::call::owner_calls;
 use crate::database::Database;
 use crate::error::{Error, Result};
-use crate::step::Interruptible;
+use crate::step::{Interruptible, Waiter};
 use crate::transaction::Transaction;
 
 /// Names with their texts. The name [`READ_ONLY`] makes the cluster read-only, and its text ends the error of a write.
@@ -93,6 +93,12 @@ impl Database {
     /// Deletes the entries before a position, but never the newest one.
     pub fn purge_change_log(&self, before: u64, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.call(Interruptible(interrupt), PurgeChanges { before })
+    }
+
+    /// The cluster's id, as its replication slots store it. `None` until the change log has been on.
+    pub fn replication_id(&self, waiter: impl Waiter) -> Result<Option<String>> {
+        let identity = self.call(waiter, ReplicationIdentity {})?;
+        Ok(identity.and_then(|text| Some(text.split(' ').next()?.to_owned())))
     }
 
     /// The newest durable state of replication. Its name `identity` changes with each clone, restore and backtrack.

@@ -12,6 +12,7 @@ use aurora_page::{KeyBuf, Value};
 use crate::ddl::appender::Appender;
 use crate::ddl::build::index_named;
 use crate::ddl::fill::Fill;
+use crate::ddl::replacement::Replacement;
 use crate::ddl::table_builder::TableBuilder;
 use crate::error::{Error, Result};
 use crate::statement::long_values::LongValues;
@@ -234,7 +235,8 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
                     }
                     .into());
                 }
-                let mut builder = TableBuilder::new(self, name, TableSpec::of(&table))?;
+                let spec = self.marked(TableSpec::of(&table), &table, Replacement::Truncation)?;
+                let mut builder = TableBuilder::new(self, name, spec)?;
                 builder.number_after(&table, *first)?;
                 builder.adopt()?;
             }

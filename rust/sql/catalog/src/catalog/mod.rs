@@ -24,6 +24,7 @@ mod objects;
 mod own_range;
 pub mod partitions;
 pub mod predefined;
+pub mod publications;
 mod references;
 mod removed_settings;
 mod rights;

@@ -23,6 +23,7 @@ use super::names::{
 };
 pub use super::object_set::Objects;
 use super::predefined;
+use super::publications::Publication;
 use super::rights::Rights;
 use super::role::Role;
 use super::routines::Routine;
@@ -58,6 +59,8 @@ pub enum ObjectBody {
     Schema,
     Extension,
     Collation(Locale),
+    /// Its name has no schema.
+    Publication(Publication),
     SearchConfiguration(Mapping),
     SearchDictionary(DictionarySource),
     View(View),
@@ -259,6 +262,7 @@ impl Object {
             ObjectBody::Schema => ObjectKind::Schema,
             ObjectBody::Extension => ObjectKind::Extension,
             ObjectBody::Collation(_) => ObjectKind::Collation,
+            ObjectBody::Publication(_) => ObjectKind::Publication,
             ObjectBody::SearchConfiguration(_) => ObjectKind::SearchConfiguration,
             ObjectBody::SearchDictionary(_) => ObjectKind::SearchDictionary,
             ObjectBody::View(_) => ObjectKind::View,
@@ -277,6 +281,7 @@ impl Object {
             ObjectBody::Schema => Securable::Schema,
             ObjectBody::Routine(_) => Securable::Function,
             ObjectBody::Collation(_)
+            | ObjectBody::Publication(_)
             | ObjectBody::SearchConfiguration(_)
             | ObjectBody::SearchDictionary(_) => Securable::Type,
             ObjectBody::Subscription(_) => Securable::Type,
@@ -614,6 +619,7 @@ pub fn missing(kind: ObjectKind, name: &str) -> Error {
         | ObjectKind::Domain
         | ObjectKind::Type
         | ObjectKind::Index
+        | ObjectKind::Publication
         | ObjectKind::Role
         | ObjectKind::Subscription
         | ObjectKind::Extension => SqlState::UNDEFINED_OBJECT,

@@ -23,6 +23,9 @@ pub struct Role {
     /// BYPASSRLS
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub bypasses_policies: bool,
+    /// REPLICATION
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replicates: bool,
     pub password: Option<Verifier>,
     /// A release that does not know it drops it when it changes the role, so it never outlives its password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -111,6 +114,7 @@ impl Role {
             creates_roles: true,
             inherits: true,
             can_log_in: true,
+            replicates: true,
             ..Role::default()
         }
     }
@@ -187,6 +191,7 @@ impl Role {
             has_native_password,
             was_dropped: old.was_dropped && options.can_log_in != Some(true),
             bypasses_policies: options.bypasses_policies.unwrap_or(old.bypasses_policies),
+            replicates: options.replicates.unwrap_or(old.replicates),
             member_of,
             mysql_grants: old.mysql_grants,
         }

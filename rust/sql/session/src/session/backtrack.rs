@@ -1,4 +1,4 @@
-//! Carries the roles across a backtrack, and whether the cluster is a replica.
+//! Carries the roles and the replication slots across a backtrack, and whether the cluster is a replica.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use aurora_engine::Isolation;
 use aurora_runtime::{Cluster, Error as ClusterError, Keeper, LOCK_TIMEOUT_DEFAULT};
 use aurora_session::{Database, Host, Interruptible, ReplicationState, Thread, Transaction, Via};
 use aurora_sql_catalog::error::OrSql;
+use aurora_sql_execute::logical::KeptSlots;
 use aurora_sql_schema::{Ddl, KeptRoles};
 use aurora_sql_system::settings::Settings;
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,8 @@ const ATTEMPTS_MAX: usize = 10;
 struct Saved {
     roles: KeptRoles,
     replication: ReplicationState,
+    #[serde(default)]
+    slots: KeptSlots,
 }
 
 pub(super) struct RoleKeeper;
@@ -36,7 +39,15 @@ impl Keeper for RoleKeeper {
             let txn = begin(cluster, interrupt)?;
             let replication = txn.lock_state(interrupt).or_sql()?;
             let roles = with_ddl(&txn, &Interruptible(interrupt), |ddl| ddl.lock_roles())?;
-            Ok((Saved { roles, replication }, txn))
+            let slots = KeptSlots::read(txn.database(), &Interruptible(interrupt))?;
+            Ok((
+                Saved {
+                    roles,
+                    replication,
+                    slots,
+                },
+                txn,
+            ))
         };
         let (saved, txn) = save().map_err(for_cluster)?;
         let bytes = serde_json::to_vec(&saved).expect("the keys of its only map are strings");
@@ -50,6 +61,9 @@ impl Keeper for RoleKeeper {
             ))
         })?;
         let restore = || {
+            saved
+                .slots
+                .restore(&Database::new(cluster.clone()), &Thread)?;
             let txn = begin(cluster, &|| false)?;
             txn.keep_read_only(&saved.replication, &|| false).or_sql()?;
             with_ddl(&txn, &Thread, |ddl| ddl.keep_roles(&saved.roles))?;

@@ -26,7 +26,8 @@
 //! | `memory_waits` | deadlocks of locks and memory |
 //! | `notifications` | `LISTEN` and `NOTIFY` |
 //! | `login` | the role that a session acts as |
-//! | `backtrack` | keeps the roles across a backtrack |
+//! | `replication` | the commands of logical replication |
+//! | `backtrack` | keeps the roles and the replication slots across a backtrack |
 //! | `subscriptions` | the transactions that copy and apply a source's rows |
 //! | `measuring`, `auditing` | feed `pg_stat_statements` and the audit log |
 //! | `mysql` | what a session of MySQL does differently |
@@ -56,6 +57,7 @@ mod planning;
 mod portals;
 mod prepared;
 mod redact;
+mod replication;
 mod request;
 mod retry;
 mod routines;
@@ -77,6 +79,7 @@ pub use database::SqlDatabase;
 pub use mysql::{BinaryLog, CallResult, Summary, TextRows};
 pub use outcome::Outcome;
 pub use portals::Portal;
+pub use replication::SlotSnapshot;
 pub use request::{ClientFiles, Parameter, RESULT_CHANGED, Request};
 pub use routines::install_sql_calls;
 pub use statements::PreparedStatement;

@@ -219,6 +219,7 @@ impl Session {
 
     /// Ends the session, and drops its temporary objects. If it is merely dropped, they last for a few more seconds.
     pub fn close(mut self, host: &dyn Host) {
+        self.drop_temporary_slots(host);
         if self.temporary.is_none() || self.confirm_temporary().is_err() {
             return;
         }

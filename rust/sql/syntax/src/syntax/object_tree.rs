@@ -11,7 +11,7 @@ use super::keys::text_search::{SearchAction, SearchOption};
 use super::roles::{RoleName, RoleStatement};
 use super::routines::RoutineStatement;
 use super::subscriptions::SubscriptionStatement;
-use super::tables::{Maintenance, Persistence, PolicyStatement, Tuning};
+use super::tables::{Maintenance, Persistence, PolicyStatement, PublicationStatement, Tuning};
 use super::user_types::{DomainAction, FieldAction, RangeOptions};
 
 /// The parts of a name that may be qualified.
@@ -29,6 +29,7 @@ pub enum ObjectKind {
     /// Only statements have this kind. A stored domain is a type.
     Domain,
     Index,
+    Publication,
     Collation,
     Role,
     /// Also a procedure or an aggregate.
@@ -49,6 +50,7 @@ pub(super) const KINDS: [(&str, ObjectKind); 16] = [
     ("type", ObjectKind::Type),
     ("domain", ObjectKind::Domain),
     ("index", ObjectKind::Index),
+    ("publication", ObjectKind::Publication),
     ("collation", ObjectKind::Collation),
     ("role", ObjectKind::Role),
     ("function", ObjectKind::Function),
@@ -105,6 +107,7 @@ pub enum ObjectStatement {
     },
     Maintenance(Maintenance),
     Policy(PolicyStatement),
+    Publication(PublicationStatement),
     Role(RoleStatement),
     Routine(RoutineStatement),
     Subscription(SubscriptionStatement),
@@ -202,6 +205,7 @@ impl ObjectStatement {
             ObjectStatement::Maintenance(statement) => return statement.tag.to_owned(),
             ObjectStatement::Routine(statement) => return statement.tag(),
             ObjectStatement::Policy(statement) => return statement.tag().to_owned(),
+            ObjectStatement::Publication(statement) => return statement.tag().to_owned(),
             ObjectStatement::Role(statement) => return statement.tag().to_owned(),
             ObjectStatement::Subscription(statement) => return statement.tag().to_owned(),
         };

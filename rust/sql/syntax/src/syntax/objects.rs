@@ -23,6 +23,8 @@ pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Objec
         Some(ObjectStatement::Routine(statement))
     } else if let Some(statement) = reader.policy_statement()? {
         Some(ObjectStatement::Policy(statement))
+    } else if let Some(statement) = reader.publication_statement()? {
+        Some(ObjectStatement::Publication(statement))
     } else if let Some(statement) = reader.role_statement()? {
         Some(ObjectStatement::Role(statement))
     } else if let Some(statement) = reader.subscription_statement()? {
@@ -424,6 +426,7 @@ impl Reader<'_> {
         match kind {
             ObjectKind::Database
             | ObjectKind::Schema
+            | ObjectKind::Publication
             | ObjectKind::Role
             | ObjectKind::Extension => Ok(vec![self.identifier()?]),
             _ => self.path(),

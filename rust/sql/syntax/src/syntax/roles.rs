@@ -88,6 +88,7 @@ pub struct RoleOptions {
     pub creates_roles: Option<bool>,
     pub inherits: Option<bool>,
     pub bypasses_policies: Option<bool>,
+    pub replicates: Option<bool>,
     pub can_log_in: Option<bool>,
     /// The inner `None` stands for PASSWORD NULL.
     pub password: Option<Option<Verifier>>,
@@ -328,6 +329,7 @@ impl Reader<'_> {
             ("createrole", &mut options.creates_roles),
             ("inherit", &mut options.inherits),
             ("bypassrls", &mut options.bypasses_policies),
+            ("replication", &mut options.replicates),
             ("login", &mut options.can_log_in),
         ];
         for (word, flag) in flags {
@@ -368,8 +370,8 @@ impl Reader<'_> {
         if self.take("valid until") {
             return Ok(options.valid_until.replace(self.string()?).is_none());
         }
-        self.refuse(&["replication", "unencrypted", "sysid"])?;
-        Ok(self.take("noreplication"))
+        self.refuse(&["unencrypted", "sysid"])?;
+        Ok(false)
     }
 
     fn grant(&mut self, is_revoke: bool) -> Result<RoleStatement> {

@@ -17,7 +17,7 @@ const REFUSED: &str = "import load security";
 
 /// What PostgreSQL can create, alter or drop, and this engine cannot.
 const REFUSED_OBJECTS: &str = "access cast conversion default event \
-    foreign language large operator publication rule \
+    foreign language large operator rule \
     server system tablespace text transform";
 
 /// The words that may stand between CREATE and the kind of object.

@@ -61,6 +61,8 @@ pub struct Progress {
     pub claimant: Option<u64>,
     /// Set if it has registered as a replica of MySQL.
     pub replica: Option<Arc<Registration>>,
+    /// Set while it streams a replication slot.
+    pub sender: Option<SenderProgress>,
     times: SessionTimes,
 }
 
@@ -70,6 +72,16 @@ pub struct Registration {
     pub host: String,
     pub port: u16,
     pub uuid: String,
+}
+
+/// How far a stream of logical replication has come.
+#[derive(Clone, Copy, Default)]
+pub struct SenderProgress {
+    pub has_caught_up: bool,
+    pub sent: u64,
+    /// What the consumer has written, flushed and applied, by its last report.
+    pub reported: [u64; 3],
+    pub reported_us: Option<i64>,
 }
 
 /// How a connection has spent its time from `since_us` to `until_us`.

@@ -47,7 +47,7 @@ pub struct AdvisoryLocks {
 }
 
 /// Returns false if the lock is busy and the caller does not wait.
-fn take(
+pub fn take(
     txn: &Transaction,
     waiter: impl Waiter,
     name: &str,

@@ -38,10 +38,10 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 pub use activity::{
-    Activities, Activity, Callback, Encryption, Registration, Signal, Task, Transport, without_passwords,
+    Activities, Activity, Callback, Encryption, Registration, SenderProgress, Signal, Task, Transport, without_passwords,
 };
 pub(crate) use advisory::AdvisoryLocks;
-pub use advisory::{lock_key, lock_name};
+pub use advisory::{lock_key, lock_name, take as take_lock};
 pub use claims::Claims;
 pub use counters::{Counted, Counters, Event, Totals, TransactionCounts};
 pub use exports::Export;
@@ -213,6 +213,8 @@ pub struct SessionState {
     pub channels: Mutex<Vec<String>>,
     /// The snapshots that its transaction has exported.
     pub exports: Mutex<Vec<Arc<Export>>>,
+    /// Its temporary replication slots, by name. A higher layer knows the type.
+    pub slots: Mutex<FxHashMap<String, Box<dyn Any + Send>>>,
     pub declared: Mutex<Vec<Weak<ListedCursor>>>,
     pub last_values: Mutex<LastValues>,
     pub counts: TransactionCounts,

@@ -11,6 +11,7 @@ use super::oids::{
     PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_TRIGGER, PG_TYPE,
 };
 use super::policies::PG_POLICY;
+use super::publications::PG_PUBLICATION;
 use super::standard::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 
 /// A comment.
@@ -33,6 +34,7 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
         ObjectBody::Collation(_) => Some((of.oid, PG_COLLATION, 0, &of.comment)),
         ObjectBody::SearchConfiguration(_) => Some((of.oid, PG_TS_CONFIG, 0, &of.comment)),
         ObjectBody::SearchDictionary(_) => Some((of.oid, PG_TS_DICT, 0, &of.comment)),
+        ObjectBody::Publication(_) => Some((of.oid, PG_PUBLICATION, 0, &of.comment)),
         ObjectBody::Routine(_) => Some((of.oid, d.routine_class(of.oid), 0, &of.comment)),
         ObjectBody::Subscription(_) => Some((of.oid, PG_SUBSCRIPTION, 0, &of.comment)),
         ObjectBody::Schema => Some((of.oid, PG_NAMESPACE, 0, &of.comment)),

@@ -14,6 +14,7 @@
 //! | `pg_catalog`, `activity`, `empty`, `information_schema` | the relations |
 //! | `operators`, `row_types`, `shared` | operators and casts, the types of tables' rows, and more about roles |
 //! | `valueless_types`, `system_columns`, `keywords` | the types that are only listed, `ctid` and its relatives, and SQL's key words |
+//! | `publications` | publications and their tables |
 //! | `partitions` | partitioned tables and their bounds |
 //! | `monitoring` | locks and statistics |
 //! | `standard` | the rest of `information_schema` |
@@ -43,6 +44,7 @@ mod partitions;
 mod pg_catalog;
 mod policies;
 mod procedures;
+mod publications;
 mod roles;
 mod row_types;
 mod rows;
@@ -80,6 +82,7 @@ pub use oids::{DEFAULT_TABLESPACE, GLOBAL_TABLESPACE};
 pub use monitoring::{Locks, RESET_TARGETS, shows_subscriptions, subscription_rows, table_usage};
 pub use operators::OPERATORS;
 pub use procedures::{Defined, Procedure, procedures};
+pub use publications::publication_tables;
 pub use row_types::find_types;
 pub use rows::Rows;
 pub use settings::settings as setting_rows;
@@ -108,6 +111,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
         .chain(activity::RELATIONS)
         .chain(roles::RELATIONS)
         .chain(policies::RELATIONS)
+        .chain(publications::RELATIONS)
         .chain(user_types::RELATIONS)
         .chain(tuning::RELATIONS)
         .chain(partitions::RELATIONS)

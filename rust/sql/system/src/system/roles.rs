@@ -54,7 +54,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "usename:name usesysid:oid usecreatedb:bool usesuper:bool userepl:bool usebypassrls:bool passwd:text \
          valuntil:timestamptz useconfig:text[]",
         |d| d.objects.roles().filter(|(_, role)| role.can_log_in).map(|(of, role)| row![
-            of.name.name, of.oid, role.creates_databases, role.is_superuser, false, role.bypasses_policies, HIDDEN_PASSWORD, expiry(of), settings(of, of.oid),
+            of.name.name, of.oid, role.creates_databases, role.is_superuser, role.replicates, role.bypasses_policies, HIDDEN_PASSWORD, expiry(of), settings(of, of.oid),
         ]).collect()),
 ];
 
@@ -130,7 +130,7 @@ fn attributes(of: &Object, role: &Role) -> Vec<Datum> {
         role.creates_roles,
         role.creates_databases,
         role.can_log_in,
-        false
+        role.replicates
     ]
 }
 

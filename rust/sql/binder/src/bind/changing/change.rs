@@ -205,6 +205,7 @@ impl Binder<'_> {
             view.complete(&mut change)?;
         }
         self.read_through_view(&mut change)?;
+        self.check_published(&change)?;
         Ok((Action::Change(Box::new(change)), returned.columns))
     }
 

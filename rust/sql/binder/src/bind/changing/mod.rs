@@ -6,6 +6,7 @@
 //! | `insert`, `conflict` | INSERT and ON CONFLICT |
 //! | `merge` | MERGE |
 //! | `parts` | assignments to subscripts |
+//! | `published` | what a publication asks of the replica identity |
 //! | `returning` | RETURNING, with the old and the new row |
 //! | `view` | changes through a view |
 
@@ -15,6 +16,7 @@ pub(super) mod insert;
 mod instead;
 mod merge;
 mod parts;
+mod published;
 mod returning;
 pub(super) mod trigger_condition;
 mod view;

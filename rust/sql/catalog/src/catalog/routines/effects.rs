@@ -15,7 +15,10 @@ use crate::catalog::{Object, Objects};
 
 /// Whether the built-in function with this name needs a transaction that can write.
 pub fn is_writing_function(name: &str) -> bool {
-    matches!(name, "pg_notify" | "nextval" | "setval") || name.contains("advisory_xact")
+    matches!(
+        name,
+        "pg_notify" | "nextval" | "setval" | "pg_logical_emit_message"
+    ) || name.contains("advisory_xact")
 }
 
 impl Objects {

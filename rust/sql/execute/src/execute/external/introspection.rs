@@ -4,6 +4,7 @@ use aurora_datum::{
     Array, Body, Context, Datum, Error, Extension, Result, SqlState, Type, cast, resolve_operator,
 };
 use aurora_engine::{Table, TableSize};
+use aurora_sql_catalog::publications::is_publishable;
 use aurora_sql_catalog::{Catalog, FullName, missing};
 use aurora_sql_syntax::ObjectKind;
 use aurora_sql_syntax::error::{fail, undefined_object};
@@ -34,7 +35,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("acldefault(\"char\", oid) text[] stable", default_privileges),
     ("pg_relation_is_publishable(regclass) bool stable", |env, a| {
         let directory = env.directory()?;
-        Ok(directory.relation(oid(&a[0])).map_or(Datum::Null, |of| Datum::Bool(matches!(of.kind, RelationKind::Table(_)))))
+        Ok(directory.relation(oid(&a[0])).map_or(Datum::Null, |of| Datum::Bool(of.as_table().is_some_and(|of| is_publishable(of)))))
     }),
     // No function is written in SQL, and the built-in tablespaces have no location of their own.
     ("pg_tablespace_location(oid) text stable", |_, _| Ok(Datum::text(""))),

@@ -26,6 +26,7 @@
 //! | `text_search` | configurations, dictionaries and `ts_stat` |
 //! | `relevance` | the value of `MATCH ... AGAINST` |
 //! | `user_variables` | MySQL's `@name`, where it changes within a statement |
+//! | `replication` | slots, their changes, and publications |
 //! | `cluster` | snapshots, backtrack and failover |
 //! | `topology` | the instances, and which of them is the writer |
 
@@ -49,6 +50,7 @@ mod queries;
 mod reflection;
 mod relations;
 mod relevance;
+mod replication;
 mod sequences;
 mod session;
 mod statistics;
@@ -71,8 +73,9 @@ pub(super) use relations::look_up;
 use super::env::{Env, internal};
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 23] = [
+const SCALARS: [&[(&str, Scalar)]; 24] = [
     input::FUNCTIONS,
+    replication::FUNCTIONS,
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     partitions::FUNCTIONS,
@@ -98,6 +101,7 @@ const SCALARS: [&[(&str, Scalar)]; 23] = [
 ];
 const SETS: [&[(&str, Set)]; 16] = [
     input::SETS,
+    replication::SETS,
     access::SETS,
     statistics::SETS,
     directories::SETS,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use aurora_datum::custom::{INET, LogPosition};
 use aurora_datum::{Array, Context, Datum, Error, ROWS_PER_BLOCK, Result, SqlState, Type};
 use aurora_engine::{Isolation, Table, TxnId};
-use aurora_page::{DataType, Value};
+use aurora_page::{DataType, Lsn, Value};
 use aurora_runtime::Target;
 use aurora_session::admin;
 use aurora_sql_catalog::Catalog;
@@ -19,6 +19,7 @@ use rustc_hash::FxHashSet;
 use super::call::{Scalar, flag, integer, oid, text};
 use super::cluster::ask;
 use crate::execute::env::Env;
+use crate::logical::current_lsn;
 
 /// The unit of `relpages`, which tools multiply by PostgreSQL's block size.
 const BLOCK_BYTES: u64 = 8192;
@@ -85,7 +86,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
 ];
 
 /// The host of an address as a value of `inet`.
-fn inet(address: SocketAddr) -> Datum {
+pub(super) fn inet(address: SocketAddr) -> Datum {
     inet_of(&Datum::text(address.ip().to_canonical().to_string()))
 }
 
@@ -116,7 +117,14 @@ fn check_replica(env: &Env<'_, '_>) -> Result<()> {
 
 fn newest_lsn(env: &Env<'_, '_>) -> Result<Datum> {
     let lsn = env.step(|engine, _| Ok(engine.readable()))?;
-    Ok(Datum::custom(LogPosition(lsn.0)))
+    shown_lsn(env, None, lsn)
+}
+
+/// Once the cluster has had a replication slot, all LSNs are shown as those of the change log at `at`, or else now, so
+/// that they compare with the slots'.
+fn shown_lsn(env: &Env<'_, '_>, at: Option<Lsn>, lsn: Lsn) -> Result<Datum> {
+    let logical = current_lsn(env.run.transaction()?.database(), &env.waiter, at)?;
+    Ok(Datum::custom(LogPosition(logical.unwrap_or(lsn.0))))
 }
 
 fn newest_commit_time(env: &Env<'_, '_>) -> Result<Datum> {
@@ -247,9 +255,13 @@ pub(super) fn replica_rows(env: &Env<'_, '_>) -> Result<Rows> {
             let lag = Datum::parse(&Context::default(), &lag, Type::Interval)?;
             // A replica stores nothing, so what it has applied stands for all stages.
             let mut row = vec![Datum::text(of.name), Datum::text("streaming")];
-            row.extend(repeat_n(Datum::custom(LogPosition(of.readable.0)), 4));
+            // A replica that is far behind may be outside the backtrack window.
+            let lsn = shown_lsn(env, Some(of.readable), of.readable).unwrap_or_default();
+            row.extend(repeat_n(lsn, 4));
             row.extend(repeat_n(lag, 3));
             row.extend([Datum::Int(0), Datum::text("async")]);
+            // It is no connection.
+            row.extend(repeat_n(Datum::Null, 7));
             rows.push(row);
         }
     }

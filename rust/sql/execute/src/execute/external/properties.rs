@@ -2,6 +2,7 @@
 
 use aurora_datum::index::METHODS;
 use aurora_datum::{Datum, Modifier, Result, SqlState, Type, Vector};
+use aurora_sql_catalog::publications::Identity;
 use aurora_sql_syntax::error::fail;
 use aurora_sql_system::{
     DEFAULT_TABLESPACE, Relation, RelationKind, digits, interval_type, lengths, select,
@@ -31,10 +32,10 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         }
     }),
     ("pg_get_replica_identity_index(regclass) regclass stable", |env, a| {
-        let family = env.directory()?.about(oid(&a[0]));
-        let is_key = |of: &&Relation| matches!(&of.kind, RelationKind::Index(index) if index.is_primary && index.table == oid(&a[0]));
-        let key = family.relations().find(is_key).map_or(Datum::Null, |of| Datum::Int(of.oid.into()));
-        convert(env, &key, Type::RegClass)
+        let d = env.directory()?;
+        let table = d.relation(oid(&a[0])).and_then(Relation::as_table);
+        let key = table.and_then(|table| d.index_oid(table, &Identity::of(table).index?));
+        convert(env, &key.map_or(Datum::Null, |oid| Datum::Int(oid.into())), Type::RegClass)
     }),
     ("row_security_active(T) bool stable for text oid", |env, a| {
         let (relation, d) = (oid(&convert(env, &a[0], Type::RegClass)?), env.directory()?);

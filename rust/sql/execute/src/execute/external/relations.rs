@@ -7,7 +7,7 @@ use aurora_sql_plan::{Expr, Lookup, LookupTest};
 use aurora_sql_system::mysql::{FIRST_MYSQL_RELATION, Listing};
 use aurora_sql_system::{Directory, Family, Kept, Rows, Sought};
 
-use super::{call, monitoring, procedures, sequences};
+use super::{call, monitoring, procedures, replication, sequences};
 use crate::execute::env::{Env, internal};
 
 /// A statement looks up this many values in a relation, and one more for this many tables and views. After that it is
@@ -120,7 +120,15 @@ fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Resu
                 *rows = aurora_sql_system::activity_rows(directory, &*monitoring::waits(env)?)
             }
             "pg_stat_wal_receiver" => *rows = monitoring::receiver_rows(env)?,
-            "pg_stat_replication" => *rows = monitoring::replica_rows(env)?,
+            "pg_stat_replication" => {
+                *rows = monitoring::replica_rows(env)?;
+                rows.extend(replication::sender_rows(env)?);
+            }
+            "pg_replication_slots" => *rows = env.slots()?.view_rows()?,
+            "pg_stat_replication_slots" => {
+                *rows = env.slots()?.view_rows()?;
+                rows.iter_mut().for_each(|row| row.truncate(1));
+            }
             "pg_stat_all_tables" | "pg_stat_user_tables" => {
                 let env = &*env;
                 rows.extend(aurora_sql_system::table_usage(directory, &|table| {

@@ -184,6 +184,7 @@ impl Ddl<'_> {
             }
             self.store(&new)?;
         }
+        self.copy_publications(route, &numbers)?;
         let mut database = Object {
             collation: template.collation,
             ..Object::clone(database)

@@ -15,6 +15,7 @@ use aurora_sql_syntax::relation_oids;
 use aurora_sql_system::{Directory, Relation};
 
 use super::item::Item;
+use super::publications::{check_no_filter_reads, listings_needing};
 use super::routines::{bodies_that, callers, routines_using};
 use super::types::{is_row_type_used, row_oid};
 use crate::schema::Ddl;
@@ -239,7 +240,11 @@ fn dependents_but_triggers(directory: &Directory, item: &Item) -> (Vec<Item>, Ve
                 .map(|object| of_object(directory, object))
                 .unwrap_or_default();
         }
-        Item::Trigger(..) | Item::Member(..) | Item::Policy(..) | Item::TypePart(..) => {
+        Item::Trigger(..)
+        | Item::Member(..)
+        | Item::Policy(..)
+        | Item::Listing(..)
+        | Item::TypePart(..) => {
             return Default::default();
         }
         Item::Table(table) => (table, None),
@@ -269,6 +274,7 @@ fn dependents_but_triggers(directory: &Directory, item: &Item) -> (Vec<Item>, Ve
         (_, Some(id)) => {
             others.extend(views_reading(directory, table, id));
             others.extend(generated_from(table, id));
+            others.extend(listings_needing(table, id));
         }
         _ => {
             others.extend(views_using(directory, Used::Table(table.stable_id().0)));
@@ -316,8 +322,7 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
         ObjectBody::SearchConfiguration(_) | ObjectBody::SearchDictionary(_) => {
             super::text_search::dependents(directory, object)
         }
-        ObjectBody::Role(_) => Vec::new(),
-        ObjectBody::Subscription(_) => Vec::new(),
+        ObjectBody::Publication(_) | ObjectBody::Role(_) | ObjectBody::Subscription(_) => Vec::new(),
         ObjectBody::Routine(_) => callers(directory, object.oid),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => {
@@ -448,6 +453,7 @@ impl Ddl<'_> {
         check_no_trigger_names(table, position)?;
         let directory = self.directory_of_all_sessions()?;
         let column = &table.schema.columns()[position];
+        check_no_filter_reads(table, column.id)?;
         let (views, name) = (views_reading(&directory, table, column.id), &column.name);
         let Some(view) = views.first() else {
             return Ok(());

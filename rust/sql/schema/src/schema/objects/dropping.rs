@@ -92,7 +92,10 @@ impl Ddl<'_> {
         // The owner of a schema may drop all that it contains.
         let check = |found: &Found| {
             let (authority, on) = (self.authority()?, found.guarded());
-            match authority.is_superuser || authority.owns(&self.container(&on.schema())?)? {
+            let is_in_schema = kind != ObjectKind::Publication;
+            match authority.is_superuser
+                || is_in_schema && authority.owns(&self.container(&on.schema())?)?
+            {
                 true => Ok(()),
                 false => authority.require_owner(&on),
             }
@@ -233,6 +236,7 @@ impl Ddl<'_> {
                     table => self.set_table_trigger(&table.lock_name(), name, None)?,
                 },
                 Item::Policy(table, name) => self.drop_policy(table, name)?,
+                Item::Listing(table, oid) => self.set_listing(table, *oid, None)?,
                 Item::TypePart(oid, name) => self.drop_type_part(*oid, name.clone())?,
                 Item::Table(table) => tables.push(self.lock(table)?.table().clone()),
                 Item::Object(oid) => objects

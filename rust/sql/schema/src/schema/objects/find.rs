@@ -168,6 +168,7 @@ impl Ddl<'_> {
                 ),
                 Err(_) => None,
             },
+            ObjectKind::Publication => objects.named(&path.name("", &name[0])),
             ObjectKind::Function => marked_routine(name).and_then(|oid| objects.get(oid)),
             ObjectKind::Role => objects.named(&FullName::of_role(&name[0])),
             ObjectKind::Type | ObjectKind::Domain => objects.find_type(path, name)?,

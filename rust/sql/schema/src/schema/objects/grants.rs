@@ -323,6 +323,9 @@ impl Ddl<'_> {
             return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
         }
         self.check_new_owner(&on, &owner)?;
+        if let Found::Object(object) = found {
+            self.check_publication_owner(object, &owner)?;
+        }
         let (owner, objects) = (self.hold_role(&owner)?, self.objects()?);
         let mut all = vec![on.clone()];
         if let Guarded::Table(table) = &on {

@@ -11,6 +11,8 @@ use aurora_sql_system::Directory;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::schema) enum Item {
     Policy(String, String),
+    /// A table's place in the publication with an OID.
+    Listing(String, u32),
     /// A trigger of a table or a view.
     Trigger(Box<Item>, String),
     /// The default of a table's column. That of a serial column includes its sequence.
@@ -29,6 +31,7 @@ impl Item {
         match self {
             Item::Trigger(on, _) => on.lock_name(),
             Item::Policy(table, _)
+            | Item::Listing(table, _)
             | Item::Default(table, _)
             | Item::Member(table, _)
             | Item::Column(table, _)
@@ -54,6 +57,7 @@ impl Item {
             Item::Policy(table, name) => {
                 format!("policy \"{name}\" of table \"{}\"", short_name(table))
             }
+            Item::Listing(..) => self.in_postgres_words(directory),
             Item::Member(table, name) => format!("\"{name}\" of table \"{}\"", short_name(table)),
             Item::TypePart(oid, name) => {
                 format!("\"{name}\" of {}", Item::Object(*oid).describe(directory))
@@ -104,6 +108,10 @@ impl Item {
             }
             Item::Table(table) => table_text(table),
             Item::Policy(table, name) => format!("policy {name} on {}", table_text(table)),
+            Item::Listing(table, oid) => {
+                let publication = Item::Object(*oid).in_postgres_words(d);
+                format!("publication of {} in {publication}", table_text(table))
+            }
             Item::Trigger(on, name) => format!("trigger {name} on {}", on.in_postgres_words(d)),
             Item::TypePart(oid, name)
                 if d.relation(*oid).is_some_and(|of| of.as_view().is_some()) =>
@@ -138,6 +146,7 @@ impl Item {
             (Item::Trigger(on, _), whole) if **on == *whole => true,
             (
                 Item::Policy(table, _)
+                | Item::Listing(table, _)
                 | Item::Default(table, _)
                 | Item::Member(table, _)
                 | Item::Column(table, _),

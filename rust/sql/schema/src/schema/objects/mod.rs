@@ -22,6 +22,7 @@ mod materialized;
 mod memberships;
 mod owned;
 mod policies;
+mod publications;
 mod rename;
 mod renumber;
 mod roles;
@@ -113,6 +114,7 @@ impl Ddl<'_> {
             ObjectStatement::Maintenance(statement) => self.maintain(&statement.work),
             ObjectStatement::Routine(statement) => self.run_on_routines(statement),
             ObjectStatement::Policy(statement) => self.run_on_policy(statement),
+            ObjectStatement::Publication(statement) => self.run_on_publication(statement),
             ObjectStatement::Role(statement) => self.run_on_roles(statement),
             ObjectStatement::Subscription(statement) => self.run_on_subscription(statement),
         }?;

@@ -38,6 +38,9 @@ impl Ddl<'_> {
                     self.rename_container(&object.name, &self.path().name(to, ""))?;
                     self.refresh_copies(object, &*self.objects()?)
                 }
+                ObjectBody::Publication(_) => {
+                    self.store(&object.with_name(self.claim_publication(to)?))
+                }
                 _ => self.move_object(object, object.name.sibling(to)),
             },
         }

@@ -130,6 +130,13 @@ impl Ddl<'_> {
             self.authority()?
                 .require_attribute("BYPASSRLS", |role| role.bypasses_policies)?;
         }
+        if options.replicates.is_some_and(counts) {
+            self.authority()?
+                .require_attribute("REPLICATION", |role| role.replicates)?;
+        }
+        if options.replicates == Some(true) {
+            self.allow_format_17()?;
+        }
         match options.bypasses_policies {
             Some(true) => self.allow_format_13(),
             _ => Ok(()),
@@ -199,6 +206,7 @@ impl Ddl<'_> {
             inherits,
             can_log_in,
             &options.bypasses_policies,
+            &options.replicates,
         ];
         self.require_own_attributes(options, |_| true)?;
         let is_only_password = password.is_some()

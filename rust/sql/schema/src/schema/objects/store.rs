@@ -221,6 +221,9 @@ impl Ddl<'_> {
         if let ObjectBody::Sequence(..) = object.body {
             self.change(&internal_name(object.oid), SchemaChange::Drop)?;
         }
+        if object.as_publication().is_some() {
+            self.unlist_all(object)?;
+        }
         self.put(object, None)
     }
 

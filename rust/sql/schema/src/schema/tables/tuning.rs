@@ -2,6 +2,7 @@
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Subject, Table};
+use aurora_sql_catalog::publications::Listing;
 use aurora_sql_catalog::{
     FullName, SqlTable, column_subject, member_relations, note, policies, tuning, visible_column,
 };
@@ -262,6 +263,12 @@ impl Ddl<'_> {
             return fail(
                 SqlState::INVALID_TABLE_DEFINITION,
                 "cannot change logged status of a temporary table",
+            );
+        }
+        if is_unlogged && Listing::all(table).next().is_some() {
+            return fail(
+                SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                "cannot change the table to unlogged because it is part of a publication",
             );
         }
         let (linked, forbidden) = match is_unlogged {

@@ -9,6 +9,7 @@ mod elements;
 mod maintenance;
 mod partitions;
 mod policies;
+mod publications;
 mod statistics;
 mod tree;
 mod triggers;
@@ -21,6 +22,7 @@ pub use create::parse_element;
 pub use maintenance::{MaintainedTable, Maintenance, MaintenanceWork};
 pub use partitions::{PartitionBound, PartitionKey, RangeLimit, Strategy};
 pub use policies::{PolicyAction, PolicyClauses, PolicyStatement};
+pub use publications::{PublicationAction, PublicationStatement, Published, PublishedTable};
 pub use statistics::{StatisticsAction, StatisticsStatement};
 pub use tree::{
     AlterTable, Clauses, ColumnTuning, CreateTable, Element, OnCommit, ParameterChange,

@@ -102,7 +102,7 @@ impl Reader<'_> {
         })
     }
 
-    fn policy_condition(&mut self) -> Result<String> {
+    pub(super) fn policy_condition(&mut self) -> Result<String> {
         self.expect(&Token::LParen)?;
         let tokens = self.tokens_before(&[]);
         self.expect(&Token::RParen)?;

@@ -92,7 +92,7 @@ impl Directory {
         &self.settings.path.database
     }
 
-    pub(super) fn database_oid(&self, name: &str) -> Option<u32> {
+    pub fn database_oid(&self, name: &str) -> Option<u32> {
         let mut all = self.objects.databases();
         all.find(|of| of.name.database == name).map(|of| of.oid)
     }
@@ -368,7 +368,7 @@ impl Directory {
     }
 
     /// The present name of a type, or of the elements of an array type.
-    pub(super) fn type_name(&self, ty: Type) -> FullName {
+    pub fn type_name(&self, ty: Type) -> FullName {
         if ty.is_row_type()
             && let Some(table) = self.relation(ty.scalar().oid())
         {

@@ -19,11 +19,12 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "map_number:int4 file_name:text line_number:int4 map_name:text sys_name:text pg_username:text error:text"),
     empty(FIRST + 5, "pg_prepared_xacts",
         "transaction:xid gid:text prepared:timestamptz owner:name database:name"),
+    // The executor has its rows.
     empty(FIRST + 7, "pg_replication_slots",
         "slot_name:name plugin:name slot_type:text datoid:oid database:name temporary:bool active:bool active_pid:int4 \
          xmin:xid catalog_xmin:xid restart_lsn:pg_lsn confirmed_flush_lsn:pg_lsn wal_status:text safe_wal_size:int8 \
          two_phase:bool two_phase_at:pg_lsn inactive_since:timestamptz conflicting:bool invalidation_reason:text \
-         failover:bool synced:bool"),
+         failover:bool synced:bool").live(),
     empty(FIRST + 8, "pg_shmem_allocations",
         "name:text off:int8 size:int8 allocated_size:int8"),
     empty(FIRST + 10, "pg_stat_progress_basebackup",
@@ -38,7 +39,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          num_dead_item_ids:int8 indexes_total:int8 indexes_processed:int8 delay_time:float8"),
     empty(FIRST + 15, "pg_stat_replication_slots",
         "slot_name:text spill_txns:int8 spill_count:int8 spill_bytes:int8 stream_txns:int8 stream_count:int8 \
-         stream_bytes:int8 total_txns:int8 total_bytes:int8 stats_reset:timestamptz"),
+         stream_bytes:int8 total_txns:int8 total_bytes:int8 stats_reset:timestamptz").counting("slot_name").live(),
     empty(FIRST + 16, "pg_stat_slru",
         "name:text blks_zeroed:int8 blks_hit:int8 blks_read:int8 blks_written:int8 blks_exists:int8 flushes:int8 \
          truncates:int8 stats_reset:timestamptz"),

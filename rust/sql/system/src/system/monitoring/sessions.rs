@@ -35,7 +35,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
          client_port:int4 backend_start:timestamptz backend_xmin:xid state:text sent_lsn:pg_lsn write_lsn:pg_lsn \
          flush_lsn:pg_lsn replay_lsn:pg_lsn write_lag:interval flush_lag:interval replay_lag:interval \
          sync_priority:int4 sync_state:text reply_time:timestamptz",
-        |_| Vec::new()).filling("application_name state sent_lsn write_lsn flush_lsn replay_lsn write_lag flush_lag replay_lag sync_priority sync_state").live(),
+        |_| Vec::new()).filling("application_name state sent_lsn write_lsn flush_lsn replay_lsn write_lag flush_lag replay_lag sync_priority sync_state \
+            pid usesysid usename client_addr client_port backend_start reply_time").live(),
     relation(FIRST_VIEW + 220, "pg_stat_wal_receiver",
         "pid:int4 status:text receive_start_lsn:pg_lsn receive_start_tli:int4 written_lsn:pg_lsn flushed_lsn:pg_lsn \
          received_tli:int4 last_msg_send_time:timestamptz last_msg_receipt_time:timestamptz latest_end_lsn:pg_lsn \

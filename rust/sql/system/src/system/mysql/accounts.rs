@@ -159,6 +159,7 @@ impl Listing<'_> {
             });
             let has_attributes = role.creates_databases
                 || role.bypasses_policies
+                || role.replicates
                 || !role.inherits
                 || role.needs_admin;
             // MySQL takes a limit of 0 connections for none.
