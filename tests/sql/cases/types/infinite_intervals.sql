@@ -167,3 +167,5 @@ SELECT * FROM terms ORDER BY i DESC;
 SELECT column_default::text FROM information_schema.columns WHERE column_name = 'lasts';
 : column_default text
 | 'infinity'::interval day
+~ : column_default text
+~ | 'infinity'::interval

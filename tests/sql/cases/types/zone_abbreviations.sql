@@ -11,6 +11,10 @@ SELECT timetz '12:00 CST', make_timestamptz(2024, 3, 1, 12, 0, 0, 'CST'), to_tim
 SELECT timestamptz '1800-01-01 00:00 LMT';
 : timestamptz timestamp with time zone
 | 1800-01-01 00:00:00+08:05:43
+~ ! 22007
+SELECT '1800-01-01 00:00 LMT'::text::timestamptz;
+: timestamptz timestamp with time zone
+| 1800-01-01 00:00:00+08:05:43
 SET TIME ZONE 'Asia/Kolkata';
 = SET
 SELECT timestamptz '2024-03-01 12:00 IST', timestamptz '2024-03-01 12:00 CST';
@@ -55,3 +59,7 @@ SET TIME ZONE 'AAA-1BBB';
 SELECT timestamptz '2024-01-01 12:00 BBB', timestamptz '2024-07-01 12:00 AAA';
 : timestamptz timestamp with time zone | timestamptz timestamp with time zone
 | 2024-01-01 11:00:00+01 | 2024-07-01 13:00:00+02
+~ ! 22007
+SELECT '2024-01-01 12:00 BBB'::text::timestamptz;
+: timestamptz timestamp with time zone
+| 2024-01-01 11:00:00+01
