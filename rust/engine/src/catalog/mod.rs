@@ -664,6 +664,7 @@ impl Edit<'_> {
     /// whether the table's definition must be recorded in `effects`, for the change log or the read-only check.
     fn watches_entry(&mut self, name: &str) -> bool {
         self.effects.changes_policy |= name.starts_with(LOG_PREFIX);
+        self.effects.changes_state |= name == LOG_STATE;
         self.effects.is_watched() && is_replicated(name)
     }
 

@@ -76,13 +76,15 @@ impl<V: Volume> Engine<V> {
         &self,
         head: &mut Option<LogHead>,
         appended: Option<Appended>,
-        changes_policy: bool,
+        effects: &Effects,
     ) {
-        if changes_policy && self.config.replication {
+        if effects.changes_policy && self.config.replication {
             *head = None;
             // Discard the reserved auto-increment ranges. A read-only cluster could not return them, and its source may
             // hand them out.
-            self.sequences.lock().clear();
+            if effects.changes_state {
+                self.sequences.lock().clear();
+            }
         } else if let (Some(head), Some(appended)) = (head, appended) {
             (head.last, head.is_continued) = (appended.position, appended.is_continued);
             if !appended.definitions.is_empty() {
@@ -143,6 +145,7 @@ impl Edit<'_> {
     fn log_watched(&mut self, head: &LogHead) -> Attempt<Option<Appended>> {
         let effects = std::mem::take(&mut self.effects);
         self.effects.changes_policy = effects.changes_policy;
+        self.effects.changes_state = effects.changes_state;
         let (mut schema, counters_and_tokens) = (
             schema_events(&effects),
             self.counter_and_token_events(&effects)?,

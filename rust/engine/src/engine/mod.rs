@@ -729,7 +729,7 @@ impl<V: Volume> Engine<V> {
             if let Some(head) = log.as_mut() {
                 head.policy.writers = writers;
             }
-            self.advance_log(log, appended, edit.effects.changes_policy);
+            self.advance_log(log, appended, &edit.effects);
             Ok((
                 made,
                 Some(Commit {

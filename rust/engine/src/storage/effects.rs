@@ -64,8 +64,8 @@ impl Footprint {
     }
 }
 
-/// The effects of one MTR. Unless the change log is on or the cluster is read-only, only `footprint`, `is_applied`
-/// and `changes_policy` are tracked.
+/// The effects of one MTR. Unless the change log is on or the cluster is read-only, only `footprint`, `is_applied`,
+/// `changes_policy` and `changes_state` are tracked.
 #[derive(Default)]
 pub(crate) struct Effects {
     pub policy: Policy,
@@ -74,6 +74,8 @@ pub(crate) struct Effects {
     pub is_applied: bool,
     /// Whether the MTR changes the policy.
     pub changes_policy: bool,
+    /// Whether it changes the table that makes the cluster read-only.
+    pub changes_state: bool,
     pub changes_rows: bool,
     /// The definitions deleted from the catalog (`removed`) and inserted into it (`added`). An altered table is in
     /// both.
