@@ -39,3 +39,16 @@ SET max_join_size = 1000000, optimizer_search_depth = 0, cte_max_recursion_depth
 SELECT @@max_join_size, @@optimizer_search_depth, @@big_tables;
 : @@max_join_size integer | @@optimizer_search_depth integer | @@big_tables integer
 | 1000000 | 0 | 1
+SELECT GTID_SUBTRACT('3e11fa47-71ca-11e1-9e33-c80aa9429562:21-57', '3e11fa47-71ca-11e1-9e33-c80aa9429562:20-25:30:40-60') a, GTID_SUBTRACT('3e11fa47-71ca-11e1-9e33-c80aa9429562:1-5:7-9', '3e11fa47-71ca-11e1-9e33-c80aa9429562:3-8') b, GTID_SUBTRACT('3e11fa47-71ca-11e1-9e33-c80aa9429562:1', '3e11fa47-71ca-11e1-9e33-c80aa9429562:1-2') c, GTID_SUBTRACT('', '3e11fa47-71ca-11e1-9e33-c80aa9429562:1') d, GTID_SUBTRACT(NULL, '') e;
+: a text | b text | c text | d text | e text
+| 3e11fa47-71ca-11e1-9e33-c80aa9429562:26-29:31-39 | 3e11fa47-71ca-11e1-9e33-c80aa9429562:1-2:9 | "" | "" | NULL
+SELECT REPLACE(GTID_SUBTRACT(UPPER('3e11fa47-71ca-11e1-9e33-c80aa9429562:2:1, 0e11fa47-71ca-11e1-9e33-c80aa9429562:4-6'), '0e11fa47-71ca-11e1-9e33-c80aa9429562:5'), '\n', '/') a;
+: a text
+| 0e11fa47-71ca-11e1-9e33-c80aa9429562:4:6,/3e11fa47-71ca-11e1-9e33-c80aa9429562:1-2
+SELECT GTID_SUBSET('3e11fa47-71ca-11e1-9e33-c80aa9429562:23-25', '3e11fa47-71ca-11e1-9e33-c80aa9429562:21-57') a, GTID_SUBSET('3e11fa47-71ca-11e1-9e33-c80aa9429562:20-25', '3e11fa47-71ca-11e1-9e33-c80aa9429562:21-57') b, GTID_SUBSET('', '') c, GTID_SUBSET('0e11fa47-71ca-11e1-9e33-c80aa9429562:1', '3e11fa47-71ca-11e1-9e33-c80aa9429562:1') d, GTID_SUBSET('', NULL) e;
+: a integer | b integer | c integer | d integer | e integer
+| 1 | 0 | 1 | 0 | NULL
+SELECT GTID_SUBTRACT('nothing', '');
+! 1772
+SELECT GTID_SUBSET('', '3e11fa47-71ca-11e1-9e33-c80aa9429562:0');
+! 1772

@@ -44,6 +44,7 @@
 //! | `template` | the templates of `to_char` and `to_timestamp` |
 //! | `jsonpath` | the SQL/JSON path language |
 //! | `mysql` | MySQL's text, conversions, calendar and JSON paths |
+//! | `gtid` | MySQL's global transaction ids |
 //! | `function` | how functions are declared |
 //! | `builtins` | the functions, operators and aggregates, by topic |
 //! | `text_search` | full-text search and trigrams |
@@ -63,6 +64,7 @@ mod error;
 mod extension;
 mod float;
 mod function;
+pub mod gtid;
 mod identifier;
 mod implied;
 pub mod index;

@@ -10,7 +10,7 @@ use bytes::BufMut;
 
 use super::event::{self, Event, FIRST_OFFSET, kind};
 use super::files::{Binlog, Cursor, Step, fatal};
-use super::gtid::{GtidSet, Uuid};
+use super::gtid::{GtidSet, Uuid, decode_set, encode_set};
 use super::input::Input;
 use super::transactions::{Interrupt, Sink, server_id};
 
@@ -42,7 +42,7 @@ impl Request {
             Start::At(input.text(input.0)?.to_owned(), offset)
         } else {
             _ = (input.counted(4)?, input.number(8)?);
-            Start::After(GtidSet::decode(input.counted(4)?)?)
+            Start::After(decode_set(input.counted(4)?)?)
         };
         Ok(Request {
             start,
@@ -62,7 +62,7 @@ impl Request {
                 out.put_slice(name.as_bytes());
             }
             Start::After(set) => {
-                let set = set.encode();
+                let set = encode_set(set);
                 out.push(BY_GTID);
                 out.put_u16_le(flags);
                 out.put_u32_le(replica);

@@ -8,7 +8,7 @@ use aurora_datum::{Error, Result, SqlMode, SqlState};
 use aurora_sql::{Collation, MYSQL_VERSION};
 use bytes::BufMut;
 
-use super::gtid::Uuid;
+use super::gtid::{Uuid, read_uuid};
 use super::input::{Input, malformed};
 
 pub(crate) mod kind {
@@ -223,7 +223,7 @@ pub(crate) fn gtid(uuid: Uuid, number: u64, time_us: i64, is_statement: bool) ->
 pub(crate) fn read_gtid(body: &[u8]) -> Result<(Uuid, u64)> {
     let mut input = Input(body, "GTID event");
     input.number(1)?;
-    Ok((Uuid::read(&mut input)?, input.number(8)?))
+    Ok((read_uuid(&mut input)?, input.number(8)?))
 }
 
 /// A statement, with those settings of its session that change its meaning.

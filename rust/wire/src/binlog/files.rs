@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::event::{self, Event, FIRST_OFFSET, kind};
-use super::gtid::GtidSet;
+use super::gtid::{GtidSet, encode_set};
 use super::layout::is_unfit;
 use super::transactions::{Encoder, Interrupt, Sink, Writer};
 
@@ -315,7 +315,7 @@ impl Cursor<'_> {
         out.put(
             kind::PREVIOUS_GTIDS,
             0,
-            &GtidSet::up_to(out.log, self.first.previous).encode(),
+            &encode_set(&GtidSet::up_to(out.log, self.first.previous)),
         )?;
         Ok(out.offset)
     }

@@ -244,13 +244,8 @@ fn table_map(table: &Table, declared: &MySqlTable) -> Result<Vec<u8>> {
 
 /// What `binlog_row_metadata=FULL` adds to a table map.
 fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 8] {
-    let [
-        mut charsets,
-        mut names,
-        mut labels,
-        mut set_labels,
-        mut key,
-    ] = [(); 5].map(|()| Vec::<u8>::new());
+    let [mut charsets, mut names, mut labels, mut set_labels, mut key] =
+        [(); 5].map(|()| Vec::<u8>::new());
     let mut label_charsets = Vec::new();
     for column in &table.columns {
         names.put_lenenc_str(column.name.as_bytes());
@@ -286,7 +281,10 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 8] {
         (field::SIGNEDNESS, signs(table.columns.iter())),
         (field::CHARSETS, charsets),
         (field::NAMES, names),
-        (field::DEFAULT_LABEL_CHARSET, with_exceptions(&label_charsets)),
+        (
+            field::DEFAULT_LABEL_CHARSET,
+            with_exceptions(&label_charsets),
+        ),
         (field::SET_LABELS, set_labels),
         (field::LABELS, labels),
         (

@@ -9,7 +9,7 @@ use aurora_sql::{BinaryLog, BinlogStatement, Host, MYSQL_VERSION, TextRows};
 
 use super::event::{self, Event, Query, kind};
 use super::files::{Binlog, Step};
-use super::gtid::{GtidSet, Uuid};
+use super::gtid::{GtidSet, Uuid, decode_set};
 use super::input::Input;
 use super::layout::TableMap;
 use super::transactions::{Interrupt, Sink, server_id};
@@ -185,7 +185,7 @@ fn describe(event: &Event<'_>) -> Result<(&'static str, String)> {
             "Format_desc",
             format!("Server ver: {MYSQL_VERSION}, Binlog ver: 4"),
         ),
-        kind::PREVIOUS_GTIDS => ("Previous_gtids", GtidSet::decode(event.body)?.to_string()),
+        kind::PREVIOUS_GTIDS => ("Previous_gtids", decode_set(event.body)?.to_string()),
         kind::GTID => {
             let (uuid, number) = event::read_gtid(event.body)?;
             (

@@ -9,6 +9,7 @@ mod comparands;
 mod conversions;
 mod dates;
 mod encodings;
+mod gtids;
 mod json;
 mod json_search;
 mod json_table;
@@ -36,6 +37,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         conversions::FUNCTIONS,
         dates::FUNCTIONS,
         encodings::FUNCTIONS,
+        gtids::FUNCTIONS,
         json::FUNCTIONS,
         json_search::FUNCTIONS,
         json_table::FUNCTIONS,
