@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import select
 import signal
 import subprocess
@@ -73,15 +74,15 @@ class Stream(contextlib.AbstractContextManager):
 
 
 class ServerProcess(contextlib.AbstractContextManager):
-    """``aurora-engine serve`` with no further option than its port and ``--trust``."""
+    """``aurora-engine serve`` with its port, ``--trust`` and the given options."""
 
-    def __init__(self, directory: Path) -> None:
-        self.directory, self.port = directory, postgres.free_port()
+    def __init__(self, directory: Path, *options: str) -> None:
+        self.directory, self.options, self.port = directory, options, postgres.free_port()
         self.url = f"postgresql://admin@127.0.0.1:{self.port}/aurora"
         self._start()
 
     def _start(self) -> None:
-        command = [sys.executable, "-m", "aurora_engine", "serve", self.directory / "data", "--trust"]
+        command = [sys.executable, "-m", "aurora_engine", "serve", self.directory / "data", "--trust", *self.options]
         with (self.directory / "log").open("a") as log:
             self.process = subprocess.Popen([*command, f"--pg-port={self.port}"], stdout=log, stderr=log)
         eventually(self._is_ready, every_s=0.05)
@@ -96,6 +97,9 @@ class ServerProcess(contextlib.AbstractContextManager):
 
     def connect(self) -> psycopg.Connection:
         return psycopg.connect(self.url, autocommit=True)
+
+    def peak_bytes(self) -> int:
+        return int(re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{self.process.pid}/status").read_text())[0]) << 10
 
     def crash(self) -> None:
         self.__exit__()

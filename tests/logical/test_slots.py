@@ -11,7 +11,7 @@ import pytest
 
 import aurora_engine as au
 from tests.distributed.in_process import Storage
-from tests.logical.consumers import Stream, changes, create_slot, slot_column, value
+from tests.logical.consumers import ServerProcess, Stream, changes, create_slot, slot_column, value
 from tests.server.running import Running, serving
 from tests.support import PATIENCE_S, eventually
 
@@ -99,6 +99,22 @@ def test_each_change_of_a_large_commit_has_its_own_lsn(served: Running, sql: psy
         eventually(lambda: slot_column(sql, "confirmed_flush_lsn - '0/0'") == lsns[4000])
     await_idle(served)
     assert len(changes(sql)) == 10_001
+
+
+def test_a_commit_is_sent_in_less_memory_than_it_has(tmp_path: Path) -> None:
+    rows, width = 60_000, 4_000
+    with ServerProcess(tmp_path, f"--cache-bytes={16 << 20}") as server, server.connect() as sql:
+        sql.execute("CREATE TABLE wide (id int PRIMARY KEY, text text)")
+        create_slot(sql)
+        sql.execute(f"INSERT INTO wide SELECT n, repeat(md5(n::text), {width // 32}) FROM generate_series(1, {rows}) n")
+        server.process.terminate()
+        server.process.wait(PATIENCE_S)
+    with ServerProcess(tmp_path, f"--cache-bytes={16 << 20}") as server, Stream(server.url) as stream:
+        before = server.peak_bytes()
+        lines = iter(lambda: stream.read()[1], "COMMIT")
+        stream.start()
+        assert sum(len(line) > width for line in lines) == rows
+        assert server.peak_bytes() - before < rows * width / 2
 
 
 def test_an_exported_snapshot_has_all_that_the_stream_lacks(served: Running, sql: psycopg.Connection) -> None:
@@ -266,6 +282,14 @@ def test_the_log_of_slots_gets_a_retention_for_other_consumers(served: Running, 
     assert served.db.enable_change_log().retention == dt.timedelta(days=1)
     served.db.disable_change_log()
     assert slot_column(sql, "wal_status") == "lost"
+
+
+def test_the_first_slot_leaves_no_gap_in_a_sequence() -> None:
+    with au.open(memory=True) as db:
+        db.sql("CREATE TABLE numbered (id serial PRIMARY KEY)")
+        db.sql("INSERT INTO numbered DEFAULT VALUES")
+        db.sql("SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
+        assert db.sql("INSERT INTO numbered DEFAULT VALUES RETURNING id").to_dicts() == [{"id": 2}]
 
 
 def test_a_clone_has_no_slots(served: Running) -> None:

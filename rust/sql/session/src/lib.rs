@@ -63,7 +63,6 @@ pub use aurora_sql_system::client::{
 };
 pub use aurora_sql_system::mysql::LoggedProgram;
 pub use aurora_sql_system::settings::{LoggedSettings, MYSQL_VERSION, parse_number};
-pub use session::install_sql_calls;
 pub use session::{AppliedNumbers, Cell, SourceTable, Subscribed, Subscriber, Target};
 pub use session::{BinaryLog, CallResult, ClientFiles, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};

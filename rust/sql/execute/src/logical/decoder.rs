@@ -184,7 +184,14 @@ impl<'a> Decoder<'a> {
         let mut messages = Vec::from_iter(messages);
         if end_lsn(entry.previous) < self.start && self.start < end_lsn(entry.position) {
             // The consumer has stopped within this commit, or else it has one that this timeline lacks.
-            if messages.iter().any(|of| of.database == BACKTRACK_MARK) {
+            // The first mark follows the creation of its table.
+            let creates_table = |event: &LogEvent| match event {
+                LogEvent::Schema { after, .. } => after.iter().any(|of| of.name == MESSAGES_TABLE),
+                _ => false,
+            };
+            if messages.iter().any(|of| of.database == BACKTRACK_MARK)
+                || entry.events.iter().any(creates_table)
+            {
                 return Err(self.lose(Loss::Undone));
             } else if is_end(self.start) {
                 return Err(foreign_lsn(self.start));

@@ -170,9 +170,8 @@ fn changes(env: &mut Env<'_, '_>, a: &[Datum], is_binary: bool, consumes: bool) 
             "slot name must not be null",
         );
     } else if !words.len().is_multiple_of(2) {
-        return Err(Error::invalid_parameter(
-            "array must have even number of elements",
-        ));
+        let message = "array must have even number of elements";
+        return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
     }
     let pairs = words
         .chunks(2)

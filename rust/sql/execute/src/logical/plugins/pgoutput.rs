@@ -194,7 +194,7 @@ impl PgOutput {
                 let message = format!(
                     "requested proto_version={version} does not support {name}, need {least} or higher"
                 );
-                return fail(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+                return Err(Error::invalid_parameter(message));
             }
             _ => {}
         }

@@ -4,10 +4,10 @@ mod options;
 
 use std::rc::Rc;
 
-use aurora_datum::{Modifier, Result, SqlState, Type};
+use aurora_datum::{Result, SqlState, Type};
 use aurora_page::Value;
 use aurora_sql_catalog::primary_key;
-use aurora_sql_catalog::publications::Operation;
+use aurora_sql_catalog::publications::{Identity, Operation};
 use aurora_sql_syntax::error::fail;
 use rustc_hash::FxHashMap;
 
@@ -68,8 +68,7 @@ impl Wal2Json {
                 false => column.sql.declared(),
             };
             let name = match (self.options.typmod, self.options.is_version_2) {
-                (true, _) => directory.type_text(ty, modifier),
-                (false, true) => directory.type_text(ty, Modifier::None),
+                (true, _) | (false, true) => directory.type_text(ty, modifier),
                 (false, false) => ty.name().to_owned(),
             };
             // A name that is quoted as a whole counts as a JSON string already.
@@ -90,7 +89,7 @@ impl Wal2Json {
             .names
             .text(column, row)?
             .filter(|_| !column.sql.is_virtual);
-        let ty = if self.options.base_types {
+        let ty = if self.options.base_types && !self.options.is_version_2 {
             column.sql.ty
         } else {
             column.sql.declared().0
@@ -334,7 +333,12 @@ impl Wal2Json {
         all
     }
 
-    fn rows_of_version_1(&self, new: Option<&[Cell<'_>]>, old: Option<&[Cell<'_>]>) -> Vec<Member> {
+    fn rows_of_version_1(
+        &self,
+        identity: &Identity,
+        new: Option<&[Cell<'_>]>,
+        old: Option<&[Cell<'_>]>,
+    ) -> Vec<Member> {
         let (of, mut all) = (&self.options, Vec::new());
         let list =
             |cells: &[Cell<'_>], part: fn(&Cell<'_>) -> String| self.array(cells.iter().map(part));
@@ -364,13 +368,13 @@ impl Wal2Json {
             }));
             all.push(("columnvalues", list(cells, |cell| cell.3.clone())));
         }
-        if of.primary_key {
+        if of.primary_key && identity.letter == 'd' && identity.exists() {
             let key = || self.selected.iter().filter(|field| field.is_primary);
-            let mut members = vec![("pknames", self.array(key().map(|field| field.name.clone())))];
-            members.extend(
-                of.types
-                    .then(|| ("pktypes", self.array(key().map(|field| field.ty.clone())))),
-            );
+            let types = key().filter(|_| of.types).map(|field| field.ty.clone());
+            let members = [
+                ("pknames", self.array(key().map(|field| field.name.clone()))),
+                ("pktypes", self.array(types)),
+            ];
             all.push(("pk", self.object(&members, 3)));
         }
         if let Some(cells) = old {
@@ -439,7 +443,7 @@ impl Plugin for Wal2Json {
             .transpose()?;
         let rows = match self.options.is_version_2 {
             true => self.rows_of_version_2(new.as_deref(), old.as_deref()),
-            false => self.rows_of_version_1(new.as_deref(), old.as_deref()),
+            false => self.rows_of_version_1(&outline.identity, new.as_deref(), old.as_deref()),
         };
         let members = self.table_members(relation).chain(rows).collect();
         self.send((action, kind), members, out)
