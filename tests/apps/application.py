@@ -36,6 +36,8 @@ class Application:
     # A variable that must name a file which no registry has.
     file_variable: str = ""
     environment: dict[str, str] = field(default_factory=dict)
+    # Whether the scripts get an empty PostgreSQL of their own, in `$SUBSCRIBER_URL`.
+    subscriber: bool = False
     # The parts of a test suite. `use` runs once for each `$PART`, and prints a line for each test that passes.
     parts: list[str] = field(default_factory=list)
     # The tests that do not fail the run, and the missing features that make them fail.

@@ -58,7 +58,7 @@ def _clients(programs: Path) -> str:
     """A folder with PostgreSQL's clients alone. Their own also has programs such as `openssl` and `pg_config`."""
     folder = CACHE / "clients"
     folder.mkdir(parents=True, exist_ok=True)
-    for name in ("createdb", "dropdb", "pg_dump", "pg_dumpall", "pg_restore", "psql", "vacuumdb"):
+    for name in ("createdb", "dropdb", "pg_dump", "pg_dumpall", "pg_recvlogical", "pg_restore", "psql", "vacuumdb"):
         (folder / name).unlink(missing_ok=True)
         (folder / name).symlink_to(programs / name)
     return str(folder)

@@ -79,7 +79,8 @@ def _serving_reference(app: Application) -> Iterator[str]:
         with mysql.serving_reference(USER) as url:
             yield url
         return
-    with postgres.running_server(fsync="on", max_connections="100", shared_buffers="128MB") as server:
+    settings = {"fsync": "on", "max_connections": "100", "shared_buffers": "128MB", "wal_level": "logical"}
+    with postgres.running_server(**settings) as server:
         server.create_superuser(USER)
         yield server.url("postgres", USER)
 
@@ -131,7 +132,7 @@ def _create_database(url: str) -> dict[str, str]:
 
 
 def _run_scripts(app: Application, url: str, variables: dict[str, str]) -> Outcome:
-    with tempfile.TemporaryDirectory(prefix="aurora-apps-") as directory:
+    with tempfile.TemporaryDirectory(prefix="aurora-apps-") as directory, contextlib.ExitStack() as others:
         home = Path(directory, "work")
         for folder in app.folders:
             shutil.copytree(folder, home, dirs_exist_ok=True)
@@ -142,6 +143,8 @@ def _run_scripts(app: Application, url: str, variables: dict[str, str]) -> Outco
             environment |= mysql.create_database(url, DATABASE, environment)
         else:
             environment |= _create_database(url)
+        if app.subscriber:
+            environment["SUBSCRIBER_URL"] = others.enter_context(postgres.running_server()).url("postgres")
         if app.file_variable:
             environment[app.file_variable] = os.environ[app.file_variable]
         start = time.perf_counter()
