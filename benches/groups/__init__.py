@@ -25,7 +25,7 @@ SECTIONS = {
     "Mixed workloads": ("mixes", "sysbench"),
     "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
     "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),
-    "The change log and region replicas": ("change_log",),
+    "The change log and region replicas": ("change_log", "slots"),
     "Several processes": ("shared",),
     "Distributed clusters": ("distributed",),
     "Idle servers": ("idle",),
