@@ -4,8 +4,8 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `logical` | replication slots and their changes |
 //! | `execute` | runs plans |
-//! | `logical` | replication slots and their changes, which the functions of `execute` give too |
 //! | `stored` | computes the expressions of a table's definition for the engine |
 
 #![allow(missing_docs, reason = "only the other SQL crates use these items")]

@@ -4,11 +4,11 @@ use std::cell::OnceCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{LogEntry, LogEvent, RowImages, Table};
-use aurora_session::{ChangeReader, LoadCursor, OBJECTS_TABLE, Thread, is_only_rewritten};
+use aurora_session::{ChangeReader, Interruptible, LoadCursor, OBJECTS_TABLE, is_only_rewritten};
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::publications::is_publishable;
 use rustc_hash::FxHashMap;
@@ -21,7 +21,6 @@ use super::plugins::{self, Commit, Output, Plugin, PluginOption, Sink};
 use super::relation::{Names, Relation};
 use super::slot::{Loss, loss_at, reader_after};
 use super::slots::{HeldSlot, Slots};
-use crate::execute::Timed;
 
 /// The most definitions that are kept.
 const RELATIONS_MAX: usize = 4096;
@@ -153,12 +152,14 @@ impl<'a> Decoder<'a> {
     /// Ends a stream whose consumer has confirmed an LSN, and stores the slot. It invalidates the slot instead if a
     /// backtrack has undone what the sink has got. The session may have been interrupted, so only a timeout stops this.
     pub fn finish(&mut self, confirmed: u64) -> Result<()> {
-        let own = self.names.slots;
+        let (own, began) = (self.names.slots, Instant::now());
+        let is_late = || began.elapsed() > FINISH_TIMEOUT;
         let slots = Slots {
             db: own.db.clone(),
             settings: own.settings.clone(),
             context: own.context.clone(),
-            host: &Timed::starting(&Thread, Some(FINISH_TIMEOUT)),
+            host: &Interruptible(&is_late),
+            with_present_names: own.with_present_names,
         };
         if loss_at(&slots.db, slots.host, self.done)? == Some(Loss::Undone) {
             slots.invalidate(&mut self.held.slot)?;

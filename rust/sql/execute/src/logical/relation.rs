@@ -14,7 +14,6 @@ use rustc_hash::FxHashSet;
 
 use super::history::History;
 use super::slots::Slots;
-use crate::execute::with_present_names;
 
 /// The present catalog, for what the log has only by OID. It is read when it is first needed.
 pub(super) struct Names<'a> {
@@ -35,7 +34,7 @@ impl Names<'_> {
     pub fn datum(&self, column: &Column, row: &[Value]) -> Result<Datum> {
         let datum = column.sql.to_datum(row[column.position].as_ref())?;
         match column.sql.names_objects() && !datum.is_null() {
-            true => with_present_names(self.directory()?, &datum, column.sql.ty),
+            true => (self.slots.with_present_names)(self.directory()?, &datum, column.sql.ty),
             false => Ok(datum),
         }
     }

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::custom::LogPosition;
-use aurora_datum::{Context, Datum, Error, NAME_BYTES_MAX, Result, SqlState};
+use aurora_datum::{Context, Datum, Error, NAME_BYTES_MAX, Result, SqlState, Type};
 use aurora_engine::{LockMode, LockWaitPolicy, LogHold};
 use aurora_session::{Database, Host, Transaction, Via, admin, block};
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::{EngineCatalog, Objects, living_role, missing, present_objects};
 use aurora_sql_syntax::ObjectKind;
 use aurora_sql_syntax::error::fail;
-use aurora_sql_system::Rows;
 use aurora_sql_system::client::{is_standby, take_lock};
 use aurora_sql_system::settings::{Settings, parse_number};
+use aurora_sql_system::{Directory, Rows};
 
 use super::history::History;
 use super::lsn::end_lsn;
@@ -71,6 +71,8 @@ pub struct Slots<'a> {
     /// Its time zone and styles are those of the values in the changes.
     pub context: Context,
     pub host: &'a dyn Host,
+    /// The executor's function of this name.
+    pub with_present_names: fn(&Directory, &Datum, Type) -> Result<Datum>,
 }
 
 impl Slots<'_> {

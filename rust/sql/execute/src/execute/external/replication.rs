@@ -12,6 +12,7 @@ use aurora_sql_system::{Rows, publication_tables};
 
 use super::call::{Scalar, Set, flag, integer, text};
 use super::monitoring::inet;
+use super::object_names::with_present_names;
 use crate::execute::env::Env;
 use crate::execute::host::Timed;
 use crate::logical::{
@@ -92,6 +93,7 @@ impl Env<'_, '_> {
             settings: self.run.settings.clone(),
             context: self.run.context.clone(),
             host: &self.waiter,
+            with_present_names,
         })
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use aurora_datum::{Result, SqlState};
 use aurora_engine::Isolation;
 use aurora_session::{Host, Via};
-use aurora_sql_execute::Timed;
 use aurora_sql_execute::logical::{NewSlot, Slots};
+use aurora_sql_execute::{Timed, with_present_names};
 use aurora_sql_syntax::error::fail;
 use aurora_sql_system::client::Export;
 
@@ -35,6 +35,7 @@ impl Session {
             settings: self.settings.clone(),
             context: self.context()?,
             host,
+            with_present_names,
         })
     }
 
