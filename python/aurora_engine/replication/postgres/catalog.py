@@ -485,6 +485,15 @@ _GRANTS = """string_agg(e.privilege_type || {columns}, ', ' ORDER BY e.privilege
     CASE e.grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(e.grantee)) END, e.is_grantable"""
 
 
+# The kinds that have an owner but no grants: their catalog, the prefix of its columns, and the type of their names.
+_OWNED = {
+    "COLLATION": ("pg_collation", "coll", "regcollation"),
+    "OPERATOR": ("pg_operator", "opr", "regoperator"),
+    "TEXT SEARCH CONFIGURATION": ("pg_ts_config", "cfg", "regconfig"),
+    "TEXT SEARCH DICTIONARY": ("pg_ts_dict", "dict", "regdictionary"),
+}
+
+
 def _rights(database: Database) -> Iterator[Part]:
     guarded = f"""
         SELECT CASE c.relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END, c.oid::regclass::text, c.relowner, c.relacl
@@ -494,6 +503,10 @@ def _rights(database: Database) -> Iterator[Part]:
             WHERE t.typtype IN ('e', 'd', 'r') OR t.typrelid IN (SELECT oid FROM pg_class WHERE relkind = 'c')
         UNION ALL SELECT 'SCHEMA', quote_ident(n.nspname), n.nspowner, n.nspacl FROM pg_namespace n WHERE {IS_OWN}
         UNION ALL SELECT 'DATABASE', '', datdba, datacl FROM pg_database WHERE datname = current_database()"""
+    for kind, (table, prefix, name_type) in _OWNED.items():
+        guarded += f""" UNION ALL SELECT '{kind}', o.oid::{name_type}::text, o.{prefix}owner, NULL FROM {table} o
+            JOIN pg_namespace n ON n.oid = o.{prefix}namespace WHERE {IS_OWN} AND {_not_in_extension(table, "o.oid")}
+            {"AND o.oprcode::oid <> 0" if kind == "OPERATOR" else ""}"""
     text = f"""SELECT g.kind, g.name, quote_ident(pg_get_userbyid(g.owner)), g.acl IS NULL,
             {_GRANTS.format(columns="''")}
         FROM ({guarded}) g (kind, name, owner, acl) LEFT JOIN LATERAL aclexplode(g.acl) e ON true

@@ -67,15 +67,19 @@ class Subscription:
             yield batch
 
     def uncopied_tables(self) -> list[tuple[str, str]]:
-        """The schemas and names of the tables that wait for their copy."""
-        if "=i" not in self.read().get(state.TABLES, ""):
+        """The schemas and names of the tables that wait for their copy. It forgets those that were dropped."""
+        if "=i" not in (states := self.read().get(state.TABLES, "")):
             return []
         text = (
             "SELECT n.nspname, c.relname FROM pg_subscription_rel r JOIN pg_class c ON c.oid = r.srrelid "
             f"JOIN pg_namespace n ON n.oid = c.relnamespace WHERE r.srsubid = {self.oid} AND r.srsubstate = 'i'"
         )
         with self.batch() as batch:
-            return [(schema, name) for schema, name in rows(batch, text)]
+            names = [(schema, name) for schema, name in rows(batch, text)]
+        if not names:
+            kept = " ".join(item for item in states.split() if not item.endswith("=i"))
+            self.update({state.TABLES: kept or None}, {state.TABLES: states})
+        return names
 
 
 def new_run() -> str:
