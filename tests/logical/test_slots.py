@@ -226,6 +226,22 @@ def test_a_consumer_that_is_behind_gets_the_publications_of_that_time(sql: psyco
     assert got == [[b"1"], [b"3"], []]
 
 
+@pytest.mark.parametrize(
+    ("publish", "expected"),
+    [("insert, update, delete", b"DUI"), ("insert, update", b"UU"), ("update", b"UU"), ("insert", b"")],
+)
+def test_an_update_is_split_only_if_both_parts_are_published(
+    sql: psycopg.Connection, publish: str, expected: bytes
+) -> None:
+    sql.execute("CREATE TABLE u (id int PRIMARY KEY, code int UNIQUE); INSERT INTO u VALUES (1, 1), (2, 2)")
+    sql.execute(f"CREATE PUBLICATION p FOR TABLE u WITH (publish = '{publish}')")
+    create_slot(sql, "binary", "pgoutput")
+    sql.execute("UPDATE u SET code = 3 WHERE id = 2; UPDATE u SET code = 2 WHERE id = 1")
+    options = "'proto_version', '1', 'publication_names', 'p'"
+    query = f"SELECT data FROM pg_logical_slot_get_binary_changes('binary', NULL, NULL, {options})"
+    assert bytes(data[0] for (data,) in sql.execute(query) if data[0] in b"IUD") == expected
+
+
 def test_a_backtrack_ends_only_the_slots_whose_consumers_are_past_it(served: Running) -> None:
     with served.connect() as sql:
         for name in ("ahead", "unconfirmed", "dropped"):

@@ -335,6 +335,7 @@ impl<'a> Decoder<'a> {
             if !plugin.select(&relation, out)? {
                 continue;
             }
+            let may_split = plugin.sends_every_row_change();
             let (host, mut count) = (self.names.slots.host, 0_u32);
             let visit = &mut |step: RowStep<'_>| {
                 plugin.change(&relation, step, out)?;
@@ -350,13 +351,14 @@ impl<'a> Decoder<'a> {
                     let displaced = relation.displaced(rows);
                     visit_rows_in_order(
                         rows,
-                        &|row| displaced.contains(&std::ptr::from_ref(row)),
+                        &|row| may_split && displaced.contains(&std::ptr::from_ref(row)),
                         visit,
                     )?
                 }
                 LogEvent::Load { table, attachment } => {
                     let start = || LoadCursor::new(entry.position, table.clone(), *attachment);
-                    let moves: &dyn Fn(&RowImages) -> bool = &|row| relation.moves_unique(row);
+                    let moves: &dyn Fn(&RowImages) -> bool =
+                        &|row| may_split && relation.moves_unique(row);
                     let has_order = relation.has_unique_keys() && !fresh.contains(&table.id);
                     let interrupt = || host.check_interrupt().is_err();
                     visit_load_in_order(

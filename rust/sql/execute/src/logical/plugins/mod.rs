@@ -114,6 +114,9 @@ pub(super) trait Plugin {
     /// Prepares for changes of a relation. Returns false if it would send none of them.
     fn select(&mut self, relation: &Rc<Relation>, out: &mut Output<'_, '_>) -> Result<bool>;
 
+    /// Whether a delete and an insert can stand for an update of the relation that was selected last.
+    fn sends_every_row_change(&self) -> bool;
+
     /// A change of the relation that was selected last.
     fn change(
         &mut self,

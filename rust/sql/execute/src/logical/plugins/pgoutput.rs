@@ -449,6 +449,11 @@ impl Plugin for PgOutput {
         Ok(self.selected.is_some())
     }
 
+    fn sends_every_row_change(&self) -> bool {
+        let selected = self.selected.as_ref();
+        selected.is_some_and(|plan| matches!(plan.operations, [true, true, true, _]))
+    }
+
     fn change(
         &mut self,
         relation: &Relation,

@@ -122,6 +122,10 @@ impl Plugin for TestDecoding {
         Ok(true)
     }
 
+    fn sends_every_row_change(&self) -> bool {
+        true
+    }
+
     fn change(
         &mut self,
         relation: &Relation,

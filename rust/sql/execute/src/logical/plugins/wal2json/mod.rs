@@ -408,6 +408,10 @@ impl Plugin for Wal2Json {
         Ok(true)
     }
 
+    fn sends_every_row_change(&self) -> bool {
+        matches!(self.options.operations, [true, true, true, _])
+    }
+
     fn change(
         &mut self,
         relation: &Relation,
