@@ -308,6 +308,25 @@ def test_the_first_slot_leaves_no_gap_in_a_sequence() -> None:
         assert db.sql("INSERT INTO numbered DEFAULT VALUES RETURNING id").to_dicts() == [{"id": 2}]
 
 
+def test_a_replica_that_is_behind_reports_its_own_lsn(tmp_path: Path) -> None:
+    with au.open(tmp_path / "data", replicas=1) as db:
+
+        def end() -> str:
+            return db.sql("SELECT pg_current_wal_lsn()::text").to_list()[0][0]
+
+        def has_replayed(lsn: str) -> bool | None:
+            with db.instance(db.instances[1]).view() as view:
+                return view.sql(f"SELECT pg_last_wal_replay_lsn() >= '{lsn}'").to_list()[0][0]
+
+        db.sql("CREATE TABLE t (id int PRIMARY KEY)")
+        db.sql("SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
+        eventually(lambda: has_replayed(end()))
+        with db.faults.replica_failure():
+            db.sql("INSERT INTO t VALUES (1)")
+            assert not has_replayed(end())
+        eventually(lambda: has_replayed(end()))
+
+
 def test_a_clone_has_no_slots(served: Running) -> None:
     with served.db.clone(memory=True) as clone, serving(clone) as other, other.connect() as sql:
         assert value(sql, "SELECT count(*) FROM pg_replication_slots") == 0

@@ -117,7 +117,13 @@ fn check_replica(env: &Env<'_, '_>) -> Result<()> {
 
 fn newest_lsn(env: &Env<'_, '_>) -> Result<Datum> {
     let lsn = env.step(|engine, _| Ok(engine.readable()))?;
-    shown_lsn(env, None, lsn)
+    let cluster = env.run.transaction()?.database().cluster().or_sql()?;
+    match is_replica(env)? && !is_standby(cluster) {
+        // The newest state of this process is its writer's. A replica that is far behind may be outside the backtrack
+        // window.
+        true => Ok(shown_lsn(env, Some(lsn), lsn).unwrap_or_default()),
+        false => shown_lsn(env, None, lsn),
+    }
 }
 
 /// Once the cluster has had a replication slot, all LSNs are shown as those of the change log at `at`, or else now, so
