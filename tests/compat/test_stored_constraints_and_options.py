@@ -42,6 +42,10 @@ def test_what_an_earlier_release_would_misread_raises_the_level(tmp_path, statem
         assert run(db, f"SELECT {holds}") == [(True,)]
 
 
+def test_the_table_of_logical_messages_raises_the_level(tmp_path):
+    assert level_after(tmp_path, "SELECT pg_logical_emit_message(true, 'a', 'b')::text") == 17
+
+
 def test_the_python_api_sees_virtual_columns_and_its_tables_have_named_constraints():
     with au.open(memory=True) as db:
         run(db, "CREATE TABLE t (id int PRIMARY KEY, n int, v int GENERATED ALWAYS AS (n * 2))")

@@ -80,6 +80,7 @@ pub(super) fn create_table(db: &Database, waiter: Via<'_>, is_mark: bool) -> Res
         ("content", DataType::Bytes),
     ];
     let schema = Schema::not_null(&columns, 2).expect("the columns have different names");
+    db.allow_format_17(waiter).or_sql()?;
     (txn.schema(waiter)
         .ensure_table(MESSAGES_TABLE, &TableSpec::new(schema)))
     .or_sql()?;
