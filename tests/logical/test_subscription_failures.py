@@ -152,3 +152,21 @@ def test_after_a_backtrack_it_does_not_skip_the_commits_that_were_undone(source,
         assert "beyond this cluster's position" in stopped(query_of(db))
         db.sql("DROP SUBSCRIPTION s")
         assert source.slots() == []
+
+
+def test_another_slot_neither_repeats_nor_skips_commits(source, db):
+    create_both(source, db, *TABLES)
+    subscribe(source, db)
+    catch_up(source, query_of(db))
+    source.sql(f"SELECT pg_create_logical_replication_slot('{source.name}_early', 'pgoutput')")
+    source.sql(change(1))
+    catch_up(source, query_of(db))
+    db.sql(f"ALTER SUBSCRIPTION s SET (slot_name = {source.name}_early)")
+    source.sql(change(2))
+    assert_equal(source, query_of(db), "history", "total")
+    db.sql("ALTER SUBSCRIPTION s DISABLE")
+    source.sql(change(3))
+    source.sql(f"SELECT pg_create_logical_replication_slot('{source.name}_late', 'pgoutput')")
+    db.sql(f"ALTER SUBSCRIPTION s SET (slot_name = {source.name}_late)")
+    db.sql("ALTER SUBSCRIPTION s ENABLE")
+    assert "beyond this cluster's position" in stopped(query_of(db))

@@ -392,7 +392,6 @@ impl Ddl<'_> {
         options: Options<'_>,
         progress: Progress<'_>,
     ) -> Result<()> {
-        let old_slot = draft.body.slot.clone();
         options.apply(&mut draft.body)?;
         self.check_subscription(draft, options)?;
         if draft.body.slot.is_none() && draft.is_enabled {
@@ -402,10 +401,6 @@ impl Ddl<'_> {
         if names_slot {
             let home = progress.identity().map(str::to_owned);
             draft.entries.push((Entry::Home, home));
-        }
-        // Another slot may be on another server, and begins wherever its creator has chosen.
-        if draft.body.slot != old_slot {
-            (draft.entries).extend([(Entry::Position, None), (Entry::System, None)]);
         }
         if let Some(failover) = options.flag("failover")? {
             let Some(slot) = &draft.body.slot else {
