@@ -170,3 +170,15 @@ def test_another_slot_neither_repeats_nor_skips_commits(source, db):
     db.sql(f"ALTER SUBSCRIPTION s SET (slot_name = {source.name}_late)")
     db.sql("ALTER SUBSCRIPTION s ENABLE")
     assert "beyond this cluster's position" in stopped(query_of(db))
+
+
+def test_the_copy_waits_for_a_slot_that_is_created_by_hand(source, db):
+    create_both(source, db, *TABLES)
+    source.sql(change(1))
+    subscribe(source, db, "create_slot = false")
+    assert "does not exist" in stopped(query_of(db))
+    source.sql(change(2))
+    source.sql(f"SELECT pg_create_logical_replication_slot('{source.name}', 'pgoutput')")
+    eventually(lambda: db.subscriptions()[0].error is None, every_s=0.05)
+    source.sql(change(3))
+    assert_equal(source, query_of(db), "history", "total")

@@ -81,6 +81,10 @@ class SubscriptionFollower(Follower):
 
     def _copy(self, subscription: Subscription, stored: state.State) -> None:
         if subscription.uncopied_tables():
+            if state.POSITION not in stored:
+                # A slot that is created after the copy would lack the commits in between. An applier stores its start.
+                _engine.PostgresApplier(self._db(), self._oid, dict(state.read(self._db())), None, None).close()
+                raise ReplicationChanged("the subscription has got its position")
             self._is_copying = True
             subscription.update({state.PROCESS: str(os.getpid())}, fence(stored))
             copying.copy_uncopied(subscription, fence(stored), lambda *_: self._check_running())
