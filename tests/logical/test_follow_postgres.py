@@ -237,6 +237,16 @@ def test_the_check_finds_a_value_that_differs(source, db):
     assert db.compare_with_postgres() == [au.TableComparison("public.t", 1, 1, is_equal=False)]
 
 
+def test_the_check_ignores_the_formats_that_the_database_prescribes(source, db):
+    source.sql(f"""
+        ALTER DATABASE {source.name} SET bytea_output = 'escape';
+        ALTER DATABASE {source.name} SET DateStyle = 'SQL, DMY';
+        CREATE TABLE t (id int PRIMARY KEY, data bytea, day date); INSERT INTO t VALUES (1, 'ab', '2025-02-03')
+    """)
+    db.follow_postgres(source.url)
+    assert db.compare_with_postgres() == [au.TableComparison("public.t", 1, 1, is_equal=True)]
+
+
 def test_a_clone_is_promoted_without_the_slot_and_passes_its_stored_numbers(source, cluster_dir, tmp_path):
     source.sql("CREATE TABLE t (id serial PRIMARY KEY)")
     with au.open(cluster_dir) as db:

@@ -19,6 +19,15 @@ from aurora_engine.replication.postgres.subscription import Subscription
 
 _HOLD_S = 20.0
 _POLL_S = 0.02
+_FORMATS = {
+    "search_path": "",
+    "TimeZone": "UTC",
+    "DateStyle": "ISO, MDY",
+    "IntervalStyle": "postgres",
+    "extra_float_digits": "3",
+    "bytea_output": "hex",
+}
+"""Those of a connection to the source. A session here begins with the settings that the mirror has copied."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +78,8 @@ def compare(subscription: Subscription, watch: Callable[[int, int], None]) -> li
                     continue
                 with subscription.cluster.sql_session(database=subscription.database) as session:
                     session.sql("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
-                    session.sql("SELECT set_config('search_path', '', true), set_config('TimeZone', 'UTC', true)")
+                    for name, text in _FORMATS.items():
+                        session.sql(f"SELECT set_config('{name}', '{text}', true)").to_list()
                     session.sql("SELECT count(*) FROM pg_namespace").to_list()
                     # The hold may have expired before that snapshot.
                     if subscription.read()[state.POSITION] != lsn_text(taken.lsn):
