@@ -173,7 +173,7 @@ impl Code {
     }
 
     /// Whether it gives a `tsvector`, and lacks the mark of this release's stemmers.
-    pub fn has_outdated_lexemes(&self) -> bool {
+    pub(super) fn has_outdated_lexemes(&self) -> bool {
         let result = self.types.get(self.result);
         self.lexemes != Some(LEXEMES) && result.is_some_and(|ty| ty == "tsvector")
     }
@@ -182,6 +182,10 @@ impl Code {
         if self.has_outdated_lexemes() {
             self.lexemes = Some(LEXEMES);
         }
+    }
+
+    pub(super) fn unmark_lexemes(&mut self) {
+        self.lexemes = None;
     }
 
     pub fn replace_types(

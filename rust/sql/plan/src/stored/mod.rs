@@ -278,6 +278,20 @@ pub fn with_types(
     with_codes(expr, &|code| code.replace_types(replace, replace_copy))
 }
 
+/// Whether the generated column with this encoded expression holds the stems of an earlier release.
+pub fn has_outdated_lexemes(encoded: &[u8]) -> bool {
+    matches!(Stored::decode(encoded), Ok(Stored::Sql(call, _))
+        if Code::parse(&call.code).is_some_and(|code| code.has_outdated_lexemes()))
+}
+
+/// The same encoded expression, for a column that still holds such stems.
+pub fn with_outdated_lexemes(encoded: Vec<u8>) -> Vec<u8> {
+    match Stored::decode(&encoded) {
+        Ok(expr) => with_codes(&expr, &Code::unmark_lexemes).encode(),
+        Err(_) => encoded,
+    }
+}
+
 fn with_codes(expr: &Stored, edit: &dyn Fn(&mut Code)) -> Stored {
     let edited = |part: &Stored| {
         let Stored::Sql(call, arguments) = part else {

@@ -8,6 +8,7 @@ use aurora_sql_binder::bind_assigned;
 use aurora_sql_catalog::SqlColumn;
 use aurora_sql_catalog::partitions::is_hidden_check;
 use aurora_sql_plan::Expr;
+use aurora_sql_plan::stored::{has_outdated_lexemes, with_outdated_lexemes};
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::{parse_expr, refuse, with_column_names};
 use sqlparser::ast::{self, ColumnOption};
@@ -167,9 +168,16 @@ impl Alteration<'_> {
     /// Binds the expression of a generated column again. As in PostgreSQL, the stored values stay.
     pub(super) fn regenerate(&mut self, position: usize) -> Result<()> {
         let column = self.table.columns[position].clone();
-        let new = self
+        let mut new = self
             .retyped_generation(position, &column, false)
             .map_err(Error::without_position)?;
+        // The upgrade must still find a column whose stems it has not replaced yet.
+        if let (Some(old), Some(new)) = (&column.generation, &mut new)
+            && has_outdated_lexemes(&old.expr)
+        {
+            let expr = with_outdated_lexemes(new.expr.clone());
+            Arc::make_mut(new).expr = expr;
+        }
         match new.filter(|new| column.generation.as_ref() != Some(new)) {
             Some(new) => self.alter(Alter::SetGeneration {
                 name: column.name,

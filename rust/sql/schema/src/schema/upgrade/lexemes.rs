@@ -5,17 +5,15 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, quoted};
 use aurora_engine::{Generation, Table};
-use aurora_scan::expr::Expr;
 use aurora_sql_catalog::{FullName, Objects};
-use aurora_sql_plan::stored::Code;
+use aurora_sql_plan::stored::has_outdated_lexemes;
 use aurora_sql_syntax::parse_expr;
 
 use super::Conversion;
 use crate::schema::Ddl;
 
 fn is_outdated(generation: &Generation) -> bool {
-    matches!(Expr::decode(&generation.expr), Ok(Expr::Sql(call, _))
-        if Code::parse(&call.code).is_some_and(|code| code.has_outdated_lexemes()))
+    has_outdated_lexemes(&generation.expr)
 }
 
 pub(super) fn pending(tables: &[Arc<Table>], _: &Objects) -> Vec<Conversion> {
