@@ -14,6 +14,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from aurora_engine.verifier.tables.catalogue import tables
 from tests.compat.copies import WAYS_BACK, brought_back
 from tests.compat.releases import FORMAT_14, FORMAT_15, unpack
 from tests.spilling import check_verifies
@@ -157,6 +158,23 @@ def test_indexes_without_versions_get_them_if_the_compiler_decided_their_keys(tm
         with au.open(path) as db:
             assert logged(caplog, "was rebuilt") == expected
             check_lookups(db, uses_indexes=True)
+
+
+@pytest.mark.parametrize("key", ["width_bucket(x, 0, 100, 100)", "n ^ 10"])
+def test_an_index_on_a_result_that_has_changed_records_its_version(tmp_path, monkeypatch, key):
+    with au.open(tmp_path / "db") as db:
+        db.sql("CREATE TABLE t (x float8, n numeric)")
+        db.sql(f"CREATE INDEX ON t (({key}))")
+    found = []
+
+    def noting(volume):
+        listed = tables(volume)
+        found.extend(index.stamp for table in listed for index in table.indexes)
+        return listed
+
+    monkeypatch.setattr("aurora_engine.verifier.run.tables", noting)
+    assert au.verify(tmp_path / "db").ok
+    assert "forms=2" in found
 
 
 def test_the_stored_versions_name_the_locked_libraries():

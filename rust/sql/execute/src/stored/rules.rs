@@ -38,6 +38,7 @@ const FORM_WORDS: &[&str] = &[
     "^",
     "quarter",
     "qtr",
+    "width_bucket",
 ];
 
 /// The rules of a call with this code.
