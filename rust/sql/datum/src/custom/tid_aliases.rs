@@ -16,7 +16,7 @@ use crate::error::{Result, SqlState, check_size};
 /// Clients read both numbers as signed, and a negative offset would lead them to another block.
 const BLOCKS: RangeInclusive<u32> = 1 << 30..=i32::MAX as u32;
 pub(crate) const OFFSETS: RangeInclusive<u16> = 0x7F80..=i16::MAX as u16;
-/// A session keeps at least so many of its latest aliases after their transaction.
+/// The aliases of a transaction that has sent at most so many last until so many more have been sent.
 const KEPT: usize = 10_000;
 
 type Alias = (u32, u16);
