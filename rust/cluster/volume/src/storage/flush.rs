@@ -29,7 +29,7 @@ impl Storage {
     pub fn prepare_and_flush(&self, has_paused: bool) {
         let occasion = Occasion {
             is_requested: self.background.flush_soon.swap(false, Ordering::Relaxed),
-            has_paused,
+            has_paused: has_paused && self.read_only.is_none(),
         };
         let is_full = |device: &Device| self.due_flush(device, Occasion::default()).is_some();
         for device in self.volume.devices().iter().filter(|it| self.answers(it)) {
