@@ -79,6 +79,6 @@ SELECT setseed(2);
 SELECT width_bucket(29::float8, 0, 100, 100), width_bucket(0, -1e200::float8, 1, 4), width_bucket(1e307::float8, -1.7e308, 1.7e308, 6);
 : width_bucket integer | width_bucket integer | width_bucket integer
 | 29 | 4 | 4
-SELECT width_bucket(1 - 1e-60, 0, 1, 3);
-: width_bucket integer
-| 3
+SELECT width_bucket(1 - 1e-60, 0, 1, 3), pg_lsn(4294967297.0);
+: width_bucket integer | pg_lsn pg_lsn
+| 3 | 1/1

@@ -21,6 +21,7 @@ pub(super) static PG_LSN: CustomType = CustomType {
         scalar("+(pg_lsn, numeric) pg_lsn", |_, a| moved(&a[0], a[1].numeric())),
         scalar("+(numeric, pg_lsn) pg_lsn", |_, a| moved(&a[1], a[0].numeric())),
         scalar("-(pg_lsn, numeric) pg_lsn", |_, a| moved(&a[0], &a[1].numeric().negated())),
+        scalar("pg_lsn(numeric) pg_lsn", |_, a| moved(&Datum::custom(LogPosition(0)), a[0].numeric())),
         aggregate("min(pg_lsn) pg_lsn", least),
         aggregate("max(pg_lsn) pg_lsn", greatest),
     ],

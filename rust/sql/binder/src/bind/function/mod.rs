@@ -446,7 +446,9 @@ impl Binder<'_> {
                         && !(ty.is_string()
                             && value.ty == Type::Record
                             && self.views.is_empty())
-                        && (ty.category_letter() != "R" || value.ty == Type::Unknown) =>
+                        && (ty.category_letter() != "R" || value.ty == Type::Unknown)
+                        && (aurora_datum::coercion(value.ty, ty).is_some()
+                            || aurora_datum::resolve_function(name, &[value.ty]).is_err()) =>
                 {
                     self.explicit_cast(value.clone(), ty)?
                 }
