@@ -1,4 +1,4 @@
-"""A generated `tsvector` column gets this release's stems. The sample is `create_sample`, with the stems of 0.3."""
+"""A generated column gets this release's stems and accents. The sample is `create_sample`, with 0.3's."""
 
 import pytest
 
@@ -19,11 +19,16 @@ def create_sample(db):
         "CREATE TABLE part PARTITION OF parts DEFAULT",
         "INSERT INTO notes VALUES (1, 'He added sugar'), (2, 'An ad')",
         "INSERT INTO parts SELECT id, body FROM notes",
+        "CREATE EXTENSION unaccent",
+        "CREATE FUNCTION plain(t text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT public.unaccent(t)'",
+        "CREATE TABLE streets (name text, bare text GENERATED ALWAYS AS (plain(name)) STORED)",
+        "INSERT INTO streets VALUES ('nº 1')",
     ):
         db.sql(statement)
 
 
 def check_searches(db):
+    assert db.sql("SELECT bare FROM streets WHERE bare = plain('nº 1')").to_list() == [("no 1",)]
     for table in ("notes", "shown", "parts"):
         search = f"SELECT id, words::text FROM {table} WHERE words @@ to_tsquery('english', 'adding')"
         assert db.sql(search).to_list() == [(1, "'add':2A 'sugar':3A")]
@@ -31,7 +36,7 @@ def check_searches(db):
 
 def test_the_first_open_computes_the_column_again(tmp_path, caplog):
     path = unpack(FORMAT_15, "lexemes", tmp_path)
-    for count in (3, 0):
+    for count in (4, 0):
         caplog.clear()
         with au.open(path) as db:
             assert caplog.text.count("computed again") == count

@@ -50,7 +50,7 @@ pub struct Code {
     varying: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     lenient: bool,
-    /// In a generated `tsvector` column: the [`LEXEMES`] with which its values were computed.
+    /// In a generated column with stems or `unaccent`: the [`LEXEMES`] with which its values were computed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lexemes: Option<u32>,
 }
@@ -172,10 +172,13 @@ impl Code {
         self.types.iter().any(|declared| declared.contains(name))
     }
 
-    /// Whether it gives a `tsvector`, and lacks the mark of this release's stemmers.
+    /// Whether it gives a `tsvector` or may call `unaccent`, and lacks the mark of this release's stemmers.
     pub(super) fn has_outdated_lexemes(&self) -> bool {
         let result = self.types.get(self.result);
-        self.lexemes != Some(LEXEMES) && result.is_some_and(|ty| ty == "tsvector")
+        // The text also has the bodies of the routines that it calls.
+        self.lexemes != Some(LEXEMES)
+            && (result.is_some_and(|ty| ty == "tsvector")
+                || self.text().to_ascii_lowercase().contains("unaccent"))
     }
 
     pub(super) fn mark_lexemes(&mut self) {

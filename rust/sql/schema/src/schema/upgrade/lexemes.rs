@@ -1,5 +1,5 @@
-//! Computes the generated `tsvector` columns again whose stems are an earlier release's. A search for `added` looks for
-//! the stem `add`, and would miss the rows that have `ad`.
+//! Computes the generated columns again that have an earlier release's stems, or its results of `unaccent`. A search for
+//! `added` looks for the stem `add`, and would miss the rows that have `ad`.
 
 use std::sync::Arc;
 
@@ -51,6 +51,6 @@ fn recompute(ddl: &Ddl<'_>, table: &str, name: &str) -> Result<Vec<String>> {
     let tree = parse_expr(&alteration.generation_text(generation)?)?;
     alteration.set_expression(name, &tree)?;
     Ok(vec![
-        "it was computed again with this release's stemmers".to_owned(),
+        "it was computed again with this release's rules for words".to_owned(),
     ])
 }
