@@ -176,3 +176,12 @@ SELECT sum(v) OVER (ORDER BY id ROWS -1 PRECEDING) FROM t;
 ! 22013
 SELECT ntile(0) OVER () FROM t;
 ! 22014
+-- Infinity less an infinite offset is no limit.
+SELECT t::text AS shown, count(*) OVER (ORDER BY t RANGE BETWEEN 'infinity' PRECEDING AND 'infinity' PRECEDING) AS before,
+  count(*) OVER (ORDER BY t RANGE BETWEEN 'infinity' FOLLOWING AND 'infinity' FOLLOWING) AS after
+FROM unnest('{-infinity,2024-01-01,infinity,NULL}'::timestamp[]) t ORDER BY t;
+: shown text | before bigint | after bigint
+| -infinity | 1 | 3
+| 2024-01-01 00:00:00 | 1 | 1
+| infinity | 3 | 1
+| NULL | 1 | 1

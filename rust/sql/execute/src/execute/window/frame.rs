@@ -91,6 +91,15 @@ fn is_nan(value: &Datum) -> bool {
     }
 }
 
+fn is_infinite_time(value: &Datum) -> bool {
+    match value {
+        Datum::Date(days) => matches!(*days, i32::MIN | i32::MAX),
+        Datum::Timestamp(us) | Datum::TimestampTz(us) => matches!(*us, i64::MIN | i64::MAX),
+        Datum::Interval(value) => !value.is_finite(),
+        _ => false,
+    }
+}
+
 fn is_invalid_offset(offset: &Datum) -> bool {
     match offset {
         Datum::Int(value) => *value < 0,
@@ -311,6 +320,13 @@ impl<'p> Partition<'p> {
                 self.first_row_not(env, side, |value| match value {
                     Datum::Null => key.nulls_first,
                     other if is_nan(other) => key.descending,
+                    _ => side == Side::End,
+                })
+            }
+            // The same for a time, where that difference is an error.
+            None if is_infinite_time(current) => {
+                self.first_row_not(env, side, |value| match value {
+                    Datum::Null => key.nulls_first,
                     _ => side == Side::End,
                 })
             }
