@@ -58,8 +58,8 @@ pub use aurora_sql_syntax::mysql::{
 pub use aurora_sql_syntax::password::{MySqlVerifier, Verifier};
 pub use aurora_sql_syntax::{Dialect, check_syntax, split, statements};
 pub use aurora_sql_system::client::{
-    Activity, Client, Encryption, Notice, Notification, Registration, SenderProgress, ServerView, Signal,
-    Transport, Usage, count_statements_of_thread, is_standby,
+    Activity, Client, Encryption, Notice, Notification, Registration, SenderProgress, ServerView,
+    Signal, Transport, Usage, count_statements_of_thread, is_standby,
 };
 pub use aurora_sql_system::mysql::LoggedProgram;
 pub use aurora_sql_system::settings::{LoggedSettings, MYSQL_VERSION, parse_number};

@@ -34,6 +34,7 @@ const FORM_WORDS: &[&str] = &[
     "normalize",
     "initcap",
     "unaccent",
+    "ts_headline",
     "pow",
     "^",
     "quarter",

@@ -38,7 +38,8 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 pub use activity::{
-    Activities, Activity, Callback, Encryption, Registration, SenderProgress, Signal, Task, Transport, without_passwords,
+    Activities, Activity, Callback, Encryption, Registration, SenderProgress, Signal, Task,
+    Transport, without_passwords,
 };
 pub(crate) use advisory::AdvisoryLocks;
 pub use advisory::{lock_key, lock_name, take as take_lock};

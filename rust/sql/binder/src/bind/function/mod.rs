@@ -14,7 +14,8 @@ pub(super) mod window;
 use std::cmp::Ordering;
 
 use aurora_datum::{
-    Array, Body, Coercion, Datum, Modifier, Resolved, Result, SqlState, Type, resolve_function,
+    Array, Body, Coercion, Datum, Modifier, Resolved, Result, SqlState, Type, coercion,
+    resolve_function,
 };
 use aurora_sql_catalog::error::not_an_aggregate;
 use aurora_sql_plan::executor::resolve_external;
@@ -447,8 +448,8 @@ impl Binder<'_> {
                             && value.ty == Type::Record
                             && self.views.is_empty())
                         && (ty.category_letter() != "R" || value.ty == Type::Unknown)
-                        && (aurora_datum::coercion(value.ty, ty).is_some()
-                            || aurora_datum::resolve_function(name, &[value.ty]).is_err()) =>
+                        && (coercion(value.ty, ty).is_some()
+                            || resolve_function(name, &[value.ty]).is_err()) =>
                 {
                     self.explicit_cast(value.clone(), ty)?
                 }

@@ -322,7 +322,9 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
         ObjectBody::SearchConfiguration(_) | ObjectBody::SearchDictionary(_) => {
             super::text_search::dependents(directory, object)
         }
-        ObjectBody::Publication(_) | ObjectBody::Role(_) | ObjectBody::Subscription(_) => Vec::new(),
+        ObjectBody::Publication(_) | ObjectBody::Role(_) | ObjectBody::Subscription(_) => {
+            Vec::new()
+        }
         ObjectBody::Routine(_) => callers(directory, object.oid),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => {
