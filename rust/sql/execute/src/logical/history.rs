@@ -26,7 +26,7 @@ pub struct History {
 }
 
 fn is_subscription(object: &Object) -> bool {
-    object.kind().to_string() == "subscription"
+    matches!(object.body, ObjectBody::Subscription(_))
 }
 
 impl History {

@@ -40,7 +40,7 @@ pub enum ObjectKind {
     Subscription,
 }
 
-pub(super) const KINDS: [(&str, ObjectKind); 16] = [
+pub(super) const KINDS: [(&str, ObjectKind); 17] = [
     ("database", ObjectKind::Database),
     ("schema", ObjectKind::Schema),
     ("extension", ObjectKind::Extension),

@@ -99,7 +99,7 @@ const SCALARS: [&[(&str, Scalar)]; 24] = [
     monitoring::FUNCTIONS,
     topology::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 16] = [
+const SETS: [&[(&str, Set)]; 17] = [
     input::SETS,
     replication::SETS,
     access::SETS,
