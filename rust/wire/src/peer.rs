@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell, RefMut};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_memory::without_large_stack;
 use aurora_runtime::with_wakeups;
 use aurora_session::{Actor, Awaited, Waiting};
@@ -14,7 +14,6 @@ use aurora_sql::{
 
 use crate::incoming::Incoming;
 use crate::socket::{Socket, before_long_wait, terminated};
-use crate::subscribe::is_at_source;
 use crate::workers::{self, Duty, Pause};
 
 /// How often a running statement looks whether its client is still there, and a COPY that waits whether it is canceled.
@@ -25,6 +24,13 @@ const SEND_BYTES: usize = 32 << 10;
 const IDLE_BYTES: usize = 4 << 10;
 /// A statement that has run for so long lets the other connections go on.
 const SHORT_STATEMENT: Duration = Duration::from_millis(1);
+/// The context of an error in the connection to a subscription's source.
+pub(crate) const AT_SOURCE: &str = "connection to the publisher";
+
+/// Whether it is the connection to a source that has failed, and not that of the client.
+fn is_at_source(error: &Error) -> bool {
+    (error.field(Field::Context)).is_some_and(|text| text.starts_with(AT_SOURCE))
+}
 
 /// The result of a wait for a request.
 pub(crate) enum Arrival<T> {

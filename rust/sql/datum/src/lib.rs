@@ -34,6 +34,7 @@
 //! | `style`, `sql_mode` | the settings that decide the text of values, and which are valid |
 //! | `search_settings` | the settings of text search |
 //! | `seeded` | the random numbers after `setseed` |
+//! | `tid` | the addresses of rows, and their aliases in the binary protocol |
 //! | `float` | text and range checks of floating-point numbers |
 //! | `numeric` | decimal numbers of arbitrary precision |
 //! | `time` | the calendar, time zones, intervals, and their text |
@@ -82,6 +83,7 @@ mod sql_mode;
 mod style;
 mod template;
 pub mod text_search;
+mod tid;
 mod time;
 mod types;
 mod value;

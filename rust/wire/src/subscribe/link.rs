@@ -14,13 +14,13 @@ use postgres_protocol::message::backend::{COPY_DATA_TAG, ErrorResponseBody, Head
 use postgres_protocol::message::frontend;
 
 use crate::incoming::Incoming;
+use crate::peer::AT_SOURCE;
 use crate::upstream::{Transport, broken, silent};
 
 const CONNECT_TIME: Duration = Duration::from_secs(10);
 const READ_BYTES: usize = 128 << 10;
 const HEADER_BYTES: usize = 5;
 const COPY_BOTH_TAG: u8 = b'W';
-const AT_SOURCE: &str = "connection to the publisher";
 
 pub(super) fn unexpected() -> Error {
     broken("the source does not speak PostgreSQL's protocol")
@@ -60,11 +60,6 @@ fn at_source(error: Error) -> Error {
         SqlState::CONNECTION_FAILURE => error.with(Field::Context, AT_SOURCE),
         _ => error,
     }
-}
-
-/// Whether it is the connection to a source that has failed, and not that of the client.
-pub(crate) fn is_at_source(error: &Error) -> bool {
-    (error.field(Field::Context)).is_some_and(|text| text.starts_with(AT_SOURCE))
 }
 
 fn connect(info: &ConnectionInfo) -> Result<Transport> {

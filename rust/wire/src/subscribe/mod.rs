@@ -17,5 +17,4 @@ mod messages;
 mod spool;
 
 pub use applier::{PostgresApplier, Reach};
-pub(crate) use link::is_at_source;
 pub use link::{PostgresLink, install_source_connector};

@@ -1,11 +1,11 @@
 //! `tid` and `xid`, the types of the system columns.
 
-use super::tid_aliases::{is_alias, resolved};
 use crate::builtins::aggregate::basic::{greatest, least};
 use crate::cast::rules::Coercion;
 use crate::error::{Error, Result};
 use crate::function::{aggregate, scalar};
 use crate::scanner::trim;
+use crate::tid::{Tid, is_alias, resolved};
 use crate::time::Context;
 use crate::types::Type;
 use crate::types::custom::{Cast, CustomType};
@@ -55,25 +55,6 @@ pub static XID: CustomType = CustomType {
         parse_xid,
     )
 };
-
-/// A value of `tid`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Tid {
-    /// The first number.
-    pub block: u32,
-    /// The second number.
-    pub offset: u16,
-    /// A row's primary key and checksum, if the two numbers cannot hold them.
-    pub key: Vec<u8>,
-}
-
-impl Tid {
-    /// It sorts after the values of its block that have no key.
-    pub(crate) fn with_key(block: u32, key: Vec<u8>) -> Tid {
-        let offset = u16::MAX;
-        Tid { block, offset, key }
-    }
-}
 
 /// A value of `xid`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -7,15 +7,14 @@
 //!
 //! If the place is the whole key, the offset has the rest of it. Any other key is kept as the text of its columns.
 
-use crate::custom::{Tid, tid_aliases};
 use crate::error::Result;
+use crate::tid::{self, Tid};
 use crate::time::Context;
 use crate::value::{Datum, each};
 
 /// The most rows in a block, if the key is one integer. A page of PostgreSQL has about as many.
 pub const ROWS_PER_BLOCK: i64 = 64;
-const _: () =
-    assert!(ROWS_PER_BLOCK * (SHORT_MODULUS as i64) < *tid_aliases::OFFSETS.start() as i64);
+const _: () = assert!(ROWS_PER_BLOCK * (SHORT_MODULUS as i64) < *tid::OFFSETS.start() as i64);
 /// It also has all greater places. Tools take `(4294967295,0)` for the end of a table.
 const LAST_BLOCK: u32 = u32::MAX - 1;
 /// The moduli of the checksum in an offset, and beside the text of a key. Both are prime.

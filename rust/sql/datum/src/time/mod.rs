@@ -20,12 +20,12 @@ pub(crate) mod zone;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::custom::TidAliases;
 use crate::error::{Error, Result};
 use crate::search_settings::SearchSettings;
 use crate::seeded::SeededRandom;
 use crate::sql_mode::SqlMode;
 use crate::style::Styles;
+use crate::tid::TidAliases;
 use zone::Zone;
 
 /// What the value of a stable expression may depend on.

@@ -1,4 +1,6 @@
-//! The binary form of a `tid` has six bytes, which cannot hold every primary key. So a session sends an *alias* for such
+//! The values of `tid`, and their aliases.
+//!
+//! The binary form has six bytes, which cannot hold every primary key. So a session sends an *alias* for such
 //! a value, and remembers what it stands for.
 //!
 //! Aliases have blocks and offsets that no row's `ctid` has. Each follows from a hash of its value, so a row that is read
@@ -10,8 +12,26 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rustc_hash::FxHashMap;
 
-use super::system::Tid;
 use crate::error::{Result, SqlState, check_size};
+
+/// A value of `tid`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Tid {
+    /// The first number.
+    pub block: u32,
+    /// The second number.
+    pub offset: u16,
+    /// A row's primary key and checksum, if the two numbers cannot hold them.
+    pub key: Vec<u8>,
+}
+
+impl Tid {
+    /// It sorts after the values of its block that have no key.
+    pub(crate) fn with_key(block: u32, key: Vec<u8>) -> Tid {
+        let offset = u16::MAX;
+        Tid { block, offset, key }
+    }
+}
 
 /// Clients read both numbers as signed, and a negative offset would lead them to another block.
 const BLOCKS: RangeInclusive<u32> = 1 << 30..=i32::MAX as u32;
@@ -37,7 +57,7 @@ impl Generations {
     }
 }
 
-pub(super) fn is_alias(id: &Tid) -> bool {
+pub(crate) fn is_alias(id: &Tid) -> bool {
     BLOCKS.contains(&id.block) && OFFSETS.contains(&id.offset)
 }
 
@@ -46,7 +66,7 @@ impl TidAliases {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn alias_of(&self, id: &Tid) -> Result<Tid> {
+    pub(crate) fn alias_of(&self, id: &Tid) -> Result<Tid> {
         let mut all = self.lock();
         if all.recent.len() == all.recent.capacity() {
             check_size(all.recent.len() * size_of::<(Alias, Tid)>())?;
@@ -77,7 +97,7 @@ impl TidAliases {
 }
 
 /// Returns the value that an alias stands for, and any other value as it is.
-pub(super) fn resolved(aliases: Option<&TidAliases>, id: Tid) -> Result<Tid> {
+pub(crate) fn resolved(aliases: Option<&TidAliases>, id: Tid) -> Result<Tid> {
     if !is_alias(&id) {
         return Ok(id);
     }
