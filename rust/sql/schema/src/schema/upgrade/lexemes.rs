@@ -21,7 +21,7 @@ pub(super) fn pending(tables: &[Arc<Table>], _: &Objects) -> Vec<Conversion> {
     for table in tables {
         for (at, column) in table.schema.columns().iter().enumerate() {
             let generation = table.declaration(at).and_then(|of| of.generation.as_ref());
-            if !generation.is_some_and(|of| is_outdated(of)) {
+            if !generation.is_some_and(is_outdated) {
                 continue;
             }
             let full = FullName::of_stored(&table.name);
