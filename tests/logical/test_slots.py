@@ -177,7 +177,7 @@ def test_only_a_role_with_the_attribute_uses_slots(served: Running, sql: psycopg
             "SELECT pg_drop_replication_slot('feed')",
             "CREATE ROLE other REPLICATION",
             "ALTER ROLE app REPLICATION",
-            "SET max_slot_wal_keep_size = -1",
+            "SET aurora_slot_keep_size = -1",
         ):
             with pytest.raises(psycopg.errors.InsufficientPrivilege):
                 app.execute(text)
@@ -278,7 +278,7 @@ def test_a_forgotten_slot_is_invalidated_after_a_warning(served: Running, sql: p
         for _ in range(int(10 * megabytes)):
             sql.execute("INSERT INTO wide SELECT repeat('x', 1000) FROM generate_series(1, 100)")
 
-    sql.execute("CREATE TABLE wide (text text); SET max_slot_wal_keep_size = '4MB'")
+    sql.execute("CREATE TABLE wide (text text); SET aurora_slot_keep_size = '4MB'")
     create_slot(sql, "forgotten")
     write(2.5)
     eventually(lambda: "slot is behind" in repr(served.db.events()), every_s=0.2)

@@ -174,7 +174,7 @@ impl Slots<'_> {
     }
 
     fn limit_bytes(&self) -> Result<u64> {
-        let megabytes = parse_number(&self.settings.show("max_slot_wal_keep_size")?, "MB");
+        let megabytes = parse_number(&self.settings.show("aurora_slot_keep_size")?, "MB");
         Ok(megabytes
             .filter(|of| *of >= 0.0)
             .map_or(i64::MAX as u64, |of| (of as u64) << 20))
