@@ -17,7 +17,8 @@ from aurora_engine.replication.postgres.source import Database, literal, quoted,
 IS_OWN = "n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'"
 """The condition that the schema ``n`` is no part of the system."""
 _FIRST_OID = 16384
-_ADMIN = "admin"
+ADMIN = "admin"
+"""The built-in superuser. It stands for the source's role of that name."""
 _ICU_LOCALE = "coalesce(to_jsonb({0}) ->> '{1}locale', to_jsonb({0}) ->> '{1}iculocale')"
 """Version 17 has renamed the column."""
 
@@ -38,6 +39,8 @@ _ROUTINES = f"pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace AND {IS_OW
     "pg_proc", "p.oid", "'e', 'i'"
 )
 _COLUMNS = f"{_RELATIONS} JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped"
+_OWNER = "pg_get_userbyid(c.relowner), n.nspname"
+"""The fields of the ``Owner`` of the relation ``c``."""
 _COLUMN_TYPE = """format_type(a.atttypid, a.atttypmod) || CASE
     WHEN a.attcollation <> (SELECT typcollation FROM pg_type WHERE oid = a.atttypid)
     THEN ' COLLATE ' || a.attcollation::regcollation ELSE '' END"""
@@ -58,6 +61,14 @@ class Stage(IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
+class Owner:
+    """The role that has chosen the code in an object, and the schema of that object."""
+
+    role: str
+    schema: str
+
+
+@dataclass(frozen=True, slots=True)
 class Part:
     """Something that a statement creates, other than the rows of a table."""
 
@@ -74,6 +85,8 @@ class Part:
     """That of a limit tells whether the source has lifted it for a while."""
     labels: tuple[str, ...] = ()
     """Those of an enum."""
+    runs_as: Owner | None = None
+    """Who creates it, if that may run the source's code. All else is created by the superuser."""
 
     @property
     def hash(self) -> str:
@@ -103,6 +116,7 @@ class Table:
     is_partition: bool
     file: str
     """Changes when all its rows are written again, or removed."""
+    owner: Owner
     primary_key: str = ""
     columns: dict[str, Column] = field(default_factory=dict)
     column_versions: list[str] = field(default_factory=list)
@@ -177,11 +191,12 @@ def locale_options(provider: str, collate: str, ctype: str, locale: str) -> str:
 
 
 def _tables(database: Database) -> dict[str, Table]:
-    text = f"""SELECT c.oid, n.nspname, c.relname, pg_get_partkeydef(c.oid), c.relispartition, c.relfilenode
+    text = f"""SELECT c.oid, n.nspname, c.relname, pg_get_partkeydef(c.oid), c.relispartition, c.relfilenode,
+            pg_get_userbyid(c.relowner)
         FROM {_RELATIONS} WHERE c.relkind IN ('r', 'p') ORDER BY c.oid"""
     tables = {
-        oid: Table(int(oid), schema, name, key, is_partition == "t", file)
-        for oid, schema, name, key, is_partition, file in rows(database, text)
+        oid: Table(int(oid), schema, name, key, is_partition == "t", file, Owner(owner, schema))
+        for oid, schema, name, key, is_partition, file, owner in rows(database, text)
     }
     text = f"""SELECT c.oid, a.attname, a.attnum, a.xmin, {_COLUMN_TYPE}, a.attgenerated,
             pg_get_expr(d.adbin, d.adrelid), a.atthasmissing, (a.attmissingval::text::text[])[1]
@@ -203,7 +218,7 @@ def _tables(database: Database) -> dict[str, Table]:
 def _roles(database: Database) -> Iterator[Part]:
     """Nobody can log in as one of these, because the source does not show its passwords."""
     text = f"""SELECT rolname, rolsuper, rolbypassrls, rolinherit FROM pg_roles
-        WHERE rolname !~ '^pg_' AND rolname NOT IN ('{_ADMIN}', 'aurora_read_past') ORDER BY 1"""
+        WHERE rolname !~ '^pg_' AND rolname NOT IN ('{ADMIN}', 'aurora_read_past') ORDER BY 1"""
     for name, *flags in rows(database, text):
         words = zip(("SUPERUSER", "BYPASSRLS", "INHERIT"), flags, strict=True)
         role = f"ROLE {quoted(name)} " + " ".join(word if flag == "t" else f"NO{word}" for word, flag in words)
@@ -211,7 +226,7 @@ def _roles(database: Database) -> Iterator[Part]:
     text = f"""SELECT g.rolname, r.rolname, bool_or(m.admin_option),
             bool_or((to_jsonb(m) ->> 'inherit_option')::bool), bool_or((to_jsonb(m) ->> 'set_option')::bool)
         FROM pg_auth_members m JOIN pg_roles g ON g.oid = m.roleid JOIN pg_roles r ON r.oid = m.member
-        WHERE r.rolname !~ '^pg_' AND '{_ADMIN}' NOT IN (g.rolname, r.rolname) GROUP BY 1, 2 ORDER BY 1, 2"""
+        WHERE r.rolname !~ '^pg_' AND '{ADMIN}' NOT IN (g.rolname, r.rolname) GROUP BY 1, 2 ORDER BY 1, 2"""
     for group, member, *flags in rows(database, text):
         words = zip(("ADMIN", "INHERIT", "SET"), flags, strict=True)
         options = ", ".join(f"{word} {flag == 't'}" for word, flag in words if flag)
@@ -299,17 +314,18 @@ def _types(database: Database) -> Iterator[Part]:
 
 def _sequences(database: Database) -> Iterator[Part]:
     text = f"""SELECT c.oid::regclass, s.seqtypid::regtype, {_SEQUENCE_OPTIONS}, d.deptype, d.refobjid::regclass,
-            quote_ident(a.attname), a.attidentity
+            quote_ident(a.attname), a.attidentity, {_OWNER}
         FROM {_RELATIONS} JOIN pg_sequence s ON s.seqrelid = c.oid
             LEFT JOIN pg_depend d ON d.objid = c.oid AND d.classid = 'pg_class'::regclass
                 AND d.refclassid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
             LEFT JOIN pg_attribute a ON a.attrelid = d.refobjid AND a.attnum = d.refobjsubid
         ORDER BY c.oid"""
-    for name, kind, options, link, table, column, identity in rows(database, text):
+    for name, kind, options, link, table, column, identity, *owner in rows(database, text):
         if link == "i":
             alter, when = f"ALTER TABLE {table} ALTER {column}", "ALWAYS" if identity == "a" else "BY DEFAULT"
             add = f"{alter} ADD GENERATED {when} AS IDENTITY (SEQUENCE NAME {name} {options})"
-            yield Part(f"identity of {table}.{column}", [add], f"{alter} DROP IDENTITY IF EXISTS", Stage.BEFORE_ROWS)
+            key, drop = f"identity of {table}.{column}", f"{alter} DROP IDENTITY IF EXISTS"
+            yield Part(key, [add], drop, Stage.BEFORE_ROWS, runs_as=Owner(*owner))
             continue
         yield _early("SEQUENCE", name, f"AS {kind} {options}", alter=[f"ALTER SEQUENCE {name} AS {kind} {options}"])
         if link:
@@ -394,48 +410,59 @@ def default_part(table: tuple[str, str], column: str, expression: str) -> Part:
 def _limits(database: Database) -> Iterator[Part]:
     """A partition gets its own indexes and checks, before those of its parent, which then adopt them."""
     order = "c.relkind = 'p', (SELECT count(*) FROM pg_partition_ancestors(c.oid)) DESC"
-    text = f"""SELECT i.indexrelid, i.indexrelid::regclass, pg_get_indexdef(i.indexrelid), i.indisunique
+    text = f"""SELECT i.indexrelid, i.indexrelid::regclass, pg_get_indexdef(i.indexrelid), i.indisunique, {_OWNER}
         FROM {_RELATIONS} JOIN pg_index i ON i.indrelid = c.oid
         WHERE (i.indisvalid OR c.relkind = 'p') AND i.indexrelid NOT IN (
             SELECT conindid FROM pg_constraint WHERE contype IN ('p', 'u', 'x'))
         ORDER BY {order}, i.indexrelid"""
-    for oid, name, definition, is_unique in rows(database, text):
+    for oid, name, definition, is_unique, *owner in rows(database, text):
         create, drop = definition.replace(" ON ONLY ", " ON ", 1), f"DROP INDEX IF EXISTS {name} CASCADE"
-        yield Part(f"index {name}", [create], drop, limits_rows=True, oid=oid if is_unique == "t" else "")
-    text = f"""SELECT o.oid, 'TABLE', c.oid::regclass::text, quote_ident(o.conname), pg_get_constraintdef(o.oid)
+        lasting = oid if is_unique == "t" else ""
+        yield Part(f"index {name}", [create], drop, limits_rows=True, oid=lasting, runs_as=Owner(*owner))
+    text = f"""SELECT o.oid, 'TABLE', c.oid::regclass::text, quote_ident(o.conname), pg_get_constraintdef(o.oid),
+            o.contype, {_OWNER}
         FROM {_RELATIONS} JOIN pg_constraint o ON o.conrelid = c.oid
         WHERE o.contype IN ('u', 'x', 'c') OR o.contype = 'f' AND o.conparentid = 0
         ORDER BY o.contype = 'f', {order}, o.oid"""
-    of_domains = f"""SELECT o.oid, 'DOMAIN', t.oid::regtype::text, quote_ident(o.conname), pg_get_constraintdef(o.oid)
+    of_domains = f"""SELECT o.oid, 'DOMAIN', t.oid::regtype::text, quote_ident(o.conname), pg_get_constraintdef(o.oid),
+            o.contype, pg_get_userbyid(t.typowner), n.nspname
         FROM {_TYPES} JOIN pg_constraint o ON o.contypid = t.oid WHERE o.contype = 'c' ORDER BY o.oid"""
-    for oid, kind, owner, name, definition in rows(database, text) + rows(database, of_domains):
-        create = f"ALTER {kind} {owner} ADD CONSTRAINT {name} {definition}"
-        drop = f"ALTER {kind} {owner} DROP CONSTRAINT IF EXISTS {name} CASCADE"
-        yield Part(f"constraint {name} of {owner}", [create], drop, limits_rows=True, oid=oid)
+    for oid, kind, on, name, definition, letter, *owner in rows(database, text) + rows(database, of_domains):
+        create = f"ALTER {kind} {on} ADD CONSTRAINT {name} {definition}"
+        drop = f"ALTER {kind} {on} DROP CONSTRAINT IF EXISTS {name} CASCADE"
+        # A foreign key has no code, and its owner may have lost the right to create it.
+        runs_as = None if letter == "f" else Owner(*owner)
+        yield Part(f"constraint {name} of {on}", [create], drop, limits_rows=True, oid=oid, runs_as=runs_as)
 
 
 def _partitions(database: Database) -> Iterator[Part]:
-    text = f"""SELECT c.oid::regclass, i.inhparent::regclass, pg_get_expr(c.relpartbound, c.oid)
-        FROM {_RELATIONS} JOIN pg_inherits i ON i.inhrelid = c.oid
+    text = f"""SELECT c.oid::regclass, i.inhparent::regclass, pg_get_expr(c.relpartbound, c.oid),
+            pg_get_userbyid(p.relowner), n.nspname
+        FROM {_RELATIONS} JOIN pg_inherits i ON i.inhrelid = c.oid JOIN pg_class p ON p.oid = i.inhparent
         WHERE c.relispartition AND c.relkind IN ('r', 'p')
         ORDER BY pg_get_expr(c.relpartbound, c.oid) = 'DEFAULT', c.oid"""
-    for name, parent, bound in rows(database, text):
+    for name, parent, bound, *owner in rows(database, text):
         attach, detach = f"ALTER TABLE {parent} ATTACH PARTITION", f"ALTER TABLE {parent} DETACH PARTITION"
-        yield Part(f"partition {name}", [f"{attach} {name} {bound}"], f"{detach} {name}", limits_rows=True)
+        create, drop = [f"{attach} {name} {bound}"], f"{detach} {name}"
+        yield Part(f"partition {name}", create, drop, limits_rows=True, runs_as=Owner(*owner))
 
 
 def _views(database: Database) -> Iterator[Part]:
     text = f"""SELECT c.oid::regclass, c.relkind, pg_get_viewdef(c.oid), array_to_string(c.reloptions, ', '),
-            c.relispopulated
+            c.relispopulated, {_OWNER}
         FROM {_RELATIONS} WHERE c.relkind IN ('v', 'm') ORDER BY c.oid"""
-    for name, kind, definition, options, is_populated in rows(database, text):
+    for name, kind, definition, options, is_populated, *owner in rows(database, text):
         query = definition.rstrip().removesuffix(";")
         if kind == "v":
             create = f"CREATE VIEW {name}{options and f' WITH ({options})'} AS {query}"
             yield Part(f"view {name}", [create], f"DROP VIEW IF EXISTS {name} CASCADE")
         else:
-            create = f"CREATE MATERIALIZED VIEW {name} AS {query} WITH {'' if is_populated == 't' else 'NO '}DATA"
+            create = f"CREATE MATERIALIZED VIEW {name} AS {query} WITH NO DATA"
             yield Part(f"materialized view {name}", [create], f"DROP MATERIALIZED VIEW IF EXISTS {name} CASCADE")
+            if is_populated == "t":
+                refresh = f"REFRESH MATERIALIZED VIEW {name}"
+                key = f"rows of materialized view {name}"
+                yield Part(key, [refresh], f"{refresh} WITH NO DATA", runs_as=Owner(*owner))
 
 
 def _table_parts(database: Database) -> Iterator[Part]:
@@ -521,12 +548,16 @@ def _rights(database: Database) -> Iterator[Part]:
         on_columns[f"TABLE {name}"].append(grant)
     for (on, owner, is_default), whole in grants.items():
         given = [grant for grant in whole if grant[0]] + on_columns[on]
-        create = [f"ALTER {on} OWNER TO {owner}"]
+        create, shown = [f"ALTER {on} OWNER TO {owner}"], on.replace(THIS_DATABASE, "").strip()
+        # No code runs before all else has its owner and its grants. A table's grants may keep its owner from the copy.
+        stage = Stage.AFTER_ROWS if on.startswith("TABLE ") else Stage.BEFORE_ROWS
+        if stage is Stage.AFTER_ROWS:
+            yield Part(f"owner of {shown}", create[:], None, Stage.BEFORE_ROWS)
         create += [] if is_default == "t" else [f"REVOKE ALL ON {on} FROM PUBLIC, {owner}"]
         create += [_grant(on, grant) for grant in given]
         others = sorted({grantee for _, grantee, _ in given} - {owner})
         drop = f"REVOKE ALL ON {on} FROM {', '.join(others)} CASCADE" if others else None
-        yield Part(f"rights on {on.replace(THIS_DATABASE, '').strip()}", create, drop)
+        yield Part(f"rights on {shown}", create, drop, stage)
     yield from _default_rights(database)
 
 

@@ -79,7 +79,7 @@ def compare(subscription: Subscription, watch: Callable[[int, int], None]) -> li
                 with subscription.cluster.sql_session(database=subscription.database) as session:
                     session.sql("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
                     for name, text in _FORMATS.items():
-                        session.sql(f"SELECT set_config('{name}', '{text}', true)").to_list()
+                        session.sql(f"SELECT pg_catalog.set_config('{name}', '{text}', true)").to_list()
                     session.sql("SELECT count(*) FROM pg_namespace").to_list()
                     # The hold may have expired before that snapshot.
                     if subscription.read()[state.POSITION] != lsn_text(taken.lsn):

@@ -258,6 +258,8 @@ def _publish(link: Database, subscription: Subscription, wanted: Schema) -> bool
 
 def wanted_schema(link: Database) -> tuple[Schema, list[str]]:
     """The source's schema without the tables that must not be published, and what a mirror therefore lacks."""
+    for fault in obstacles.of_roles(link):
+        raise ReplicationStopped(fault, position=None)
     schema, unfollowable = catalog.read(link), obstacles.unfollowable(link)
     keys = {key for key, table in schema.tables.items() if table.oid in unfollowable}
     return schema.without(keys), [*unfollowable.values(), *obstacles.unsupported(link)]
@@ -413,10 +415,9 @@ def pass_stored_numbers(batch: _engine.SubscriptionBatch) -> None:
 
 def refresh_views(batch: _engine.SubscriptionBatch) -> None:
     """Computes the materialized views again. The source does not send their rows."""
-    for (name,) in rows(
-        batch, "SELECT oid::regclass FROM pg_class WHERE relkind = 'm' AND relispopulated ORDER BY oid"
-    ):
+    text = "SELECT oid::regclass, pg_get_userbyid(relowner) FROM pg_class WHERE relkind = 'm' AND relispopulated"
+    for name, owner in rows(batch, f"{text} ORDER BY oid"):
         try:
-            batch.query(f"REFRESH MATERIALIZED VIEW {name}")
+            batch.query(f"REFRESH MATERIALIZED VIEW {name}", owner)
         except UsageError as error:
             _log.warning("materialized view %r keeps its old rows: %r", name, str(error))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aurora_engine.replication.postgres.catalog import IS_OWN
+from aurora_engine.replication.postgres.catalog import ADMIN, IS_OWN
 from aurora_engine.replication.postgres.source import Database, rows
 
 _SLOTS_NEEDED = 2
@@ -34,6 +34,12 @@ _UNFOLLOWABLE = f"""
         WHEN c.relpersistence <> 'p' THEN 'unlogged'
         WHEN NOT pg_has_role(c.relowner, 'USAGE') THEN 'foreign'
         WHEN row_security_active(c.oid) THEN 'secured'
+        WHEN NOT has_schema_privilege(c.relowner, n.oid, 'USAGE') THEN 'unreachable'
+        WHEN c.relrowsecurity AND c.relforcerowsecurity
+            AND c.relowner NOT IN (SELECT oid FROM pg_roles WHERE rolsuper OR rolbypassrls)
+            AND c.oid NOT IN (SELECT indrelid FROM pg_index WHERE indisprimary AND indrelid = c.oid
+                AND (indisreplident OR c.relreplident <> 'i'))
+        THEN 'forced'
         WHEN c.relreplident = 'f' THEN (
             SELECT 'virtual' FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attgenerated = 'v' LIMIT 1)
         WHEN c.oid NOT IN (SELECT indrelid FROM pg_index WHERE indisvalid AND indimmediate
@@ -45,6 +51,8 @@ _TABLE_FAULTS = {
     "unlogged": "is unlogged, so the source does not send its changes; run ALTER TABLE {name} SET LOGGED",
     "foreign": "can be published only by its owner; connect as a member of that role, or as a superuser",
     "secured": "hides rows from this user; give the user BYPASSRLS",
+    "unreachable": "is written as its owner, who cannot use its schema; grant that role USAGE on the schema",
+    "forced": "is written as its owner, from whom it hides rows; make a primary key its replica identity",
     "virtual": "has a virtual column in its replica identity, so publishing it would make its updates fail; "
     "give it a primary key, and run ALTER TABLE {name} REPLICA IDENTITY DEFAULT",
     "unidentified": "has no replica identity, so publishing it would make its updates and deletes fail; "
@@ -70,6 +78,14 @@ def unfollowable(source: Database) -> dict[int, str]:
     }
 
 
+def of_roles(source: Database) -> list[str]:
+    """The roles that would gain powers here."""
+    return [
+        f"role {name} is no superuser at the source, but is one here; rename it there"
+        for (name,) in rows(source, f"SELECT rolname FROM pg_roles WHERE rolname = '{ADMIN}' AND NOT rolsuper")
+    ]
+
+
 def of_server(source: Database) -> list[str]:
     """What the server or the user lacks."""
     text = """SELECT current_setting('wal_level'), pg_is_in_recovery(), quote_ident(current_user),
@@ -86,4 +102,4 @@ def of_server(source: Database) -> list[str]:
     text = f"""SELECT c.oid::regclass FROM {_TABLES} WHERE CASE WHEN c.relkind = 'S'
         THEN NOT (has_sequence_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE')) END"""
     unread = [f"user {user} cannot read sequence {name}; grant it SELECT" for (name,) in rows(source, text)]
-    return [fault for fault, holds in faults.items() if holds] + unread
+    return [fault for fault, holds in faults.items() if holds] + unread + of_roles(source)

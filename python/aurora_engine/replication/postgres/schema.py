@@ -8,17 +8,18 @@ lost columns. What a drop takes with it leaves the digest, and so is created aga
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 
 from aurora_engine import _engine
-from aurora_engine.exceptions import UsageError
+from aurora_engine.exceptions import ReplicationStopped, UsageError
 from aurora_engine.replication.postgres import catalog
-from aurora_engine.replication.postgres.catalog import Part, Schema, Stage, Table, short_hash
-from aurora_engine.replication.postgres.source import literal, quoted
+from aurora_engine.replication.postgres.catalog import Owner, Part, Schema, Stage, Table, short_hash
+from aurora_engine.replication.postgres.source import literal, quoted, value
 
 _OUT_OF_DATE = "?"
 """A hash that no part has."""
+_INSUFFICIENT_PRIVILEGE = "42501"
 
 
 @dataclass(slots=True)
@@ -123,29 +124,50 @@ class Editor:
     def __init__(self, batch: _engine.SubscriptionBatch, database: str, digest: Digest, wanted: Schema) -> None:
         self._batch, self._database, self._digest, self._wanted = batch, quoted(database), digest, wanted
 
-    def _run(self, text: str) -> None:
-        self._batch.query(text.replace(catalog.THIS_DATABASE, self._database))
+    def _run(self, text: str, owner: Owner | None = None) -> None:
+        batch, text = self._batch, text.replace(catalog.THIS_DATABASE, self._database)
+        try:
+            batch.query(text, None if owner is None else owner.role)
+        except UsageError as error:
+            if owner is None or error.sqlstate != _INSUFFICIENT_PRIVILEGE:
+                raise
+            # An owner need not have the right to create anything beside its table.
+            arguments = f"{literal(owner.role)}, {literal(owner.schema)}"
+            if value(batch, f"SELECT has_schema_privilege({arguments}, 'CREATE')") == "t":
+                raise
+            batch.query(f"GRANT CREATE ON SCHEMA {quoted(owner.schema)} TO {quoted(owner.role)}")
+            try:
+                batch.query(text, owner.role)
+            finally:
+                batch.query(f"REVOKE CREATE ON SCHEMA {quoted(owner.schema)} FROM {quoted(owner.role)}")
 
-    def _run_all(self, scripts: dict[str, list[str]]) -> dict[str, str]:
+    def _run_all(
+        self, scripts: dict[str, list[str]], owners: Mapping[str, Owner | None] | None = None
+    ) -> dict[str, str]:
         """Runs the statements for each key. Returns the cause for each key that fails, in whichever order.
 
-        One part may need a later one, so the failed statements are repeated for as long as any other succeeds.
+        One part may need a later one, so the failed statements are repeated for as long as any other succeeds. Those
+        with an owner may run the source's code. They wait until no other can succeed, so that this code finds nothing
+        that still belongs to the superuser.
         """
-        waiting = {key: list(texts) for key, texts in scripts.items()}
+        waiting, owners = {key: list(texts) for key, texts in scripts.items() if texts}, owners or {}
         failures: dict[str, str] = {}
-        while waiting:
-            before, failures = sum(map(len, waiting.values())), {}
-            for key, texts in waiting.items():
+
+        def advance(*, as_owners: bool) -> bool:
+            before = sum(map(len, waiting.values()))
+            for key in [key for key in waiting if (owners.get(key) is not None) == as_owners]:
                 try:
-                    while texts:
-                        self._run(texts[0])
-                        del texts[0]
+                    while waiting[key]:
+                        self._run(waiting[key][0], owners.get(key))
+                        del waiting[key][0]
+                    del waiting[key]
                 except UsageError as error:
                     failures[key] = str(error)
-            waiting = {key: waiting[key] for key in failures}
-            if sum(map(len, waiting.values())) == before:
-                break
-        return failures
+            return sum(map(len, waiting.values())) < before
+
+        while advance(as_owners=False) or advance(as_owners=True):
+            pass
+        return {key: failures[key] for key in waiting}
 
     def drop(self, keys: Iterable[str]) -> None:
         """Drops parts and tables, with all that depends on them."""
@@ -183,8 +205,9 @@ class Editor:
                 continue
             # The rows that the source has inserted before the column lack it, and must get that value too.
             default = "" if column.older_rows is None else f" DEFAULT {literal(column.older_rows)}"
-            if self._run_all({name: [f"ALTER TABLE {table.quoted} ADD {quoted(name)} {column.definition}{default}"]}):
-                # Its type is new as well.
+            add = f"ALTER TABLE {table.quoted} ADD {quoted(name)} {column.definition}{default}"
+            if self._run_all({name: [add]}, {name: table.owner}):
+                # Its type or its owner is new as well.
                 replaced.add(table.key)
                 return
             known.columns[name], known.last_number = new.columns[name], column.number
@@ -210,7 +233,7 @@ class Editor:
     def _drop_columns(self, table: Table, names: Iterable[str]) -> None:
         before = catalog.read(self._batch)
         for name in names:
-            self._run(f"ALTER TABLE {table.quoted} DROP {quoted(name)} CASCADE")
+            self._run(f"ALTER TABLE {table.quoted} DROP {quoted(name)} CASCADE", before.tables[table.key].owner)
         for key in before.parts.keys() - catalog.read(self._batch).parts.keys():
             self._digest.parts.pop(key, None)
 
@@ -226,7 +249,13 @@ class Editor:
         missing = [part for part in missing if stage is Stage.BEFORE_ROWS or part.key not in wanted.tables]
         # Roles belong to the whole cluster, which may have them already.
         roles = {f"role {name}" for (name,) in self._batch.query("SELECT rolname FROM pg_roles")}
-        failures = self._run_all({part.key: [] if part.key in roles else part.create for part in missing})
+        scripts = {part.key: [] if part.key in roles else part.create for part in missing}
+        # What a missing role owns would stay the superuser's.
+        for key, cause in self._run_all(
+            {key: scripts.pop(key) for key in [*scripts] if key.startswith("role ")}
+        ).items():
+            raise ReplicationStopped(f"{key} cannot be created: {cause}; rename it at the source", position=None)
+        failures = self._run_all(scripts, {part.key: part.runs_as for part in missing})
         kept = {key: of for key, of in digest.failed.items() if stage is Stage.AFTER_ROWS and key in wanted.tables}
         digest.failed = kept | {key: [wanted.parts[key].hash, cause] for key, cause in failures.items()}
         made = [part for part in missing if part.key not in failures]

@@ -163,9 +163,10 @@ impl SubscriptionBatch {
         Ok(SubscriptionBatch(Mutex::new(Some(subscriber))))
     }
 
-    /// Runs a statement as the subscription's owner, and returns its rows. One that fails changes nothing.
-    fn query(&self, py: Python<'_>, text: &str) -> PyResult<SourceRows> {
-        self.with(py, |of, waiter| of.sql(text, waiter))
+    /// Runs a statement as a role, or else as the subscription's owner, and returns its rows. One that fails changes nothing.
+    #[pyo3(signature = (text, role=None))]
+    fn query(&self, py: Python<'_>, text: &str, role: Option<&str>) -> PyResult<SourceRows> {
+        self.with(py, |of, waiter| of.sql(text, role, waiter))
     }
 
     /// Adds the rows of the source's `COPY ... TO STDOUT`, in a snapshot of the position `at`, to a table's columns.

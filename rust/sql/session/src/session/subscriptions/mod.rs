@@ -192,7 +192,7 @@ impl Subscriber {
     /// The settings for writing to a table. Its owner chooses the code that a write runs, so that runs as this owner.
     fn settings_for(&self, table: &Table, applying: Applying) -> Result<Arc<Settings>> {
         let (own, theirs) = (self.object.rights.owner, Rights::of_table(table).owner);
-        let role = if self.runs_as_owner || self.is_mirror {
+        let role = if self.runs_as_owner && !self.is_mirror {
             own
         } else {
             theirs
@@ -207,7 +207,8 @@ impl Subscriber {
             );
             return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
         }
-        if self.objects.is_limited_by_policies(role, table) {
+        // A mirror follows such a table only if its changes take the direct way, which no policy limits.
+        if !self.is_mirror && self.objects.is_limited_by_policies(role, table) {
             let message = format!(
                 "user \"{}\" cannot replicate into relation with row-level security enabled: \"{}\"",
                 name(role),
@@ -251,9 +252,27 @@ impl Subscriber {
         (self.database).run_with(&self.txn, self.context.transaction_us, settings, request)
     }
 
-    /// Runs a statement as the subscription's owner, and returns its rows. One that fails changes nothing.
-    pub fn sql(&self, text: &str, waiter: Interruptible<'_>) -> Result<SourceRows> {
-        let settings = self.settings_as(self.object.rights.owner, Applying::Statements)?;
+    /// Reads the objects again. A mirror's transaction may have created roles.
+    fn renew_objects(&mut self, waiter: Interruptible<'_>) -> Result<()> {
+        self.objects = EngineCatalog::of(&self.txn, waiter)?.objects()?.0;
+        Ok(())
+    }
+
+    /// Runs a statement as a role, or else as the subscription's owner, and returns its rows. One that fails changes nothing.
+    pub fn sql(
+        &mut self,
+        text: &str,
+        role: Option<&str>,
+        waiter: Interruptible<'_>,
+    ) -> Result<SourceRows> {
+        let role = match role {
+            None => self.object.rights.owner,
+            Some(name) => {
+                self.renew_objects(waiter)?;
+                self.objects.named_role(name)?.0.oid
+            }
+        };
+        let settings = self.settings_as(role, Applying::Statements)?;
         let no_parameters: &[Parameter] = &[];
         let mut outcome = self.run(&settings, Request::new(text, no_parameters, &waiter))?;
         outcome.fetch_all(&waiter)?;
@@ -273,6 +292,7 @@ impl Subscriber {
         waiter: Interruptible<'_>,
     ) -> Result<u64> {
         let table = self.held_table(name, waiter)?;
+        self.renew_objects(waiter)?;
         let settings = self.settings_for(table.table(), Applying::Statements)?;
         target::positions(&table, columns.iter().map(String::as_str), false)?;
         self.prepare_load(table.table(), waiter)?;

@@ -193,6 +193,8 @@ impl Subscriber {
         };
         let role = |of: &Target| of.settings.identity.current().oid;
         let settings = match targets.iter().all(|of| role(of) == role(first)) {
+            // No trigger fires in a mirror, so none of the owners' code runs.
+            _ if self.is_mirror => self.settings_as(self.object.rights.owner, Applying::Rows)?,
             true => first.settings.clone(),
             false
                 if targets
