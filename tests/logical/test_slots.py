@@ -46,6 +46,57 @@ def await_idle(served: Running) -> None:
         eventually(lambda: not slot_column(sql, "active"))
 
 
+REWRITE = "ALTER TABLE r ALTER n TYPE bigint USING n * 2"
+
+
+@pytest.mark.parametrize(
+    ("statements", "ids"),
+    [
+        (REWRITE, None),
+        ("ALTER TABLE r ALTER n TYPE int USING n * 2", None),
+        (f"{REWRITE}; ALTER TABLE r ADD x float8 DEFAULT random(); CREATE INDEX ON r (n)", None),
+        (f"{REWRITE}; ALTER TABLE r RENAME TO s; ALTER TABLE s ADD x serial", None),
+        (f"{REWRITE}; SAVEPOINT a; ALTER TABLE r ADD x serial; ROLLBACK TO a", None),
+        (f"INSERT INTO r VALUES (2, 2); {REWRITE}", [1, 2]),
+        (f"{REWRITE}; INSERT INTO r VALUES (2, 2)", [1, 2]),
+        (f"{REWRITE}; INSERT INTO r VALUES (2, 2); ALTER TABLE r ADD x serial", [1, 2]),
+        (f"{REWRITE}; ALTER TABLE r RENAME TO s; INSERT INTO s VALUES (2, 2); ALTER TABLE s RENAME TO r", [1, 2]),
+        (f"{REWRITE}; ALTER TABLE r ADD x int; UPDATE r SET x = 1", [1]),
+        (f"{REWRITE}; DELETE FROM r", []),
+        (f"DELETE FROM r; {REWRITE}", []),
+        (f"TRUNCATE r; {REWRITE}", []),
+        (f"{REWRITE}; TRUNCATE r", []),
+    ],
+)
+def test_a_rewrite_in_a_block_is_sent_only_with_changes_of_its_rows(
+    sql: psycopg.Connection, statements: str, ids: list[int] | None
+) -> None:
+    sql.execute("CREATE TABLE r (id int PRIMARY KEY, n int); INSERT INTO r VALUES (1, 1)")
+    changes(sql)
+    sql.execute(f"BEGIN; {statements}; INSERT INTO t VALUES (7); COMMIT")
+    lines = changes(sql)
+    lines.remove(inserted(7))
+    expected = [] if ids is None else ["TRUNCATE: (no-flags)", *(f"INSERT: id[integer]:{number}" for number in ids)]
+    assert [line.removeprefix("table public.r: ").partition(" n[")[0] for line in lines] == expected
+
+
+@pytest.mark.parametrize(("more", "count"), [("", 0), ("UPDATE r SET n = 0 WHERE id = 9", 5001)])
+def test_a_rewrite_of_a_large_table_is_sent_only_with_changes_of_its_rows(
+    sql: psycopg.Connection, more: str, count: int
+) -> None:
+    sql.execute("CREATE TABLE r (id int PRIMARY KEY, n int); INSERT INTO r SELECT n, n FROM generate_series(1, 5000) n")
+    sql.execute("SELECT pg_replication_slot_advance('feed', pg_current_wal_lsn())")
+    sql.execute(f"BEGIN; {REWRITE}; {more}; COMMIT")
+    assert len(changes(sql)) == count
+
+
+def test_a_lone_statement_sends_the_rows_that_it_changes_beside_a_rewrite(sql: psycopg.Connection) -> None:
+    sql.execute("CREATE TABLE r (id int PRIMARY KEY, n int); INSERT INTO r VALUES (1, 1)")
+    changes(sql)
+    sql.execute(f"DO $$ BEGIN INSERT INTO r VALUES (2, 2); {REWRITE}; END $$")
+    assert "table public.r: INSERT: id[integer]:2 n[bigint]:4" in changes(sql)
+
+
 def test_peek_get_advance_and_copy(sql: psycopg.Connection) -> None:
     ends = []
     for number in range(4):

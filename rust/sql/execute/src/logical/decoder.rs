@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{LogEntry, LogEvent, RowImages, Table};
-use aurora_session::{ChangeReader, Interruptible, LoadCursor, OBJECTS_TABLE, is_only_rewritten};
+use aurora_session::{ChangeReader, Interruptible, LoadCursor, OBJECTS_TABLE};
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::publications::is_publishable;
 use rustc_hash::FxHashMap;
@@ -19,6 +19,7 @@ use super::messages::{BACKTRACK_MARK, MESSAGES_TABLE, Message};
 use super::order::{RowStep, visit_load_in_order, visit_rows_in_order};
 use super::plugins::{self, Commit, Output, Plugin, PluginOption, Sink};
 use super::relation::{Names, Relation};
+use super::rewrites::is_only_rewritten;
 use super::slot::{Loss, loss_at, reader_after};
 use super::slots::{HeldSlot, Slots};
 

@@ -7,6 +7,7 @@
 //! | `lsn` | the LSNs of commits and changes |
 //! | `order` | an order of a commit's row changes that unique keys accept |
 //! | `messages` | `pg_logical_emit_message` |
+//! | `rewrites` | tells a rewrite of a table from changes of its rows |
 //! | `history` | the publications and partitioned tables at a position |
 //! | `slot` | the stored form of slots |
 //! | `slots` | creates, takes, lists and drops slots |
@@ -21,6 +22,7 @@ mod messages;
 mod order;
 mod plugins;
 mod relation;
+mod rewrites;
 mod slot;
 mod slots;
 
@@ -29,5 +31,6 @@ pub use lsn::{current_lsn, end_lsn, lsn_text};
 pub use messages::{Message, emit_message};
 pub use order::{RowStep, visit_load_in_order, visit_rows_in_order};
 pub use plugins::{PluginOption, Sent, Sink, option_flag};
+pub use rewrites::Rewrites;
 pub use slot::{KeptSlots, Slot};
 pub use slots::{HeldSlot, NewSlot, Slots};
