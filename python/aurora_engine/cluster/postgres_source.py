@@ -162,7 +162,7 @@ class PostgresFollowing(MySqlFollowing):
     def _change_login(self, subscription: Subscription, login: mirror.Login) -> str:
         self._running(subscription)
         with mirror.reporting("the source cannot be reached"), source.connection(login.connect) as link:
-            if source.retained_bytes(link, subscription.slot or "") is None:
+            if not source.has_slot(link, subscription.slot or ""):
                 message = f"the cluster follows already, and {login.shown} lacks its slot; use a new cluster"
                 raise InvalidOption(message, option="url", expected="the cluster's source", got=login.shown)
         with subscription.batch() as batch:

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import IntEnum
 
-from aurora_engine.replication.postgres.source import Database, literal, quoted, rows
+from aurora_engine.replication.postgres.source import Database, is_this_engine, literal, quoted, rows
 
 IS_OWN = "n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'"
 """The condition that the schema ``n`` is no part of the system."""
@@ -208,6 +208,10 @@ def _tables(database: Database) -> dict[str, Table]:
         definition = f"{kind} GENERATED ALWAYS AS ({expression}) {storage}" if storage else kind
         tables[oid].columns[name] = Column(int(number), definition, bool(storage), older if has_older == "t" else None)
         tables[oid].column_versions.append(version)
+    if is_this_engine(database):
+        # Its columns have no versions, so any new file may have other values.
+        for table in tables.values():
+            table.column_versions = [table.file]
     text = "SELECT conrelid, conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'p'"
     for oid, name, definition in rows(database, text):
         if oid in tables:

@@ -184,7 +184,7 @@ def start(cluster: _engine.Cluster, found: Survey, watch: copying.Watch) -> None
                 set_sequences(batch, read_sequences(link))
                 batch.store_schema(digest.text())
                 retained = source.retained_bytes(link, subscription.slot or "")
-                entries = {state.RUN: new_run(), state.PHASE: None, state.RETAINED: str(retained or 0)}
+                entries = {state.RUN: new_run(), state.PHASE: None, state.RETAINED: None if retained is None else str(retained)}
                 batch.commit([], subscription.named(entries))
     except BaseException as error:
         try:
@@ -311,7 +311,7 @@ def _update_to(subscription: Subscription, wanted: Schema, link: _engine.Postgre
     """The tables that keep their rows get there by the stream. One commit then brings all else."""
     digest = Digest.parse(subscription.digest or "")
     # The catalog of another cluster of this engine does not tell what a new column holds in older rows.
-    tells_older_rows = not rows(link, "SELECT 1 FROM pg_class WHERE relname = 'aurora_stat_statements'")
+    tells_older_rows = not source.is_this_engine(link)
     replaced = digest.replaced(wanted, tells_older_rows=tells_older_rows)
     replaced |= {f"table {schema}.{name}" for schema, name in subscription.uncopied_tables()}
     with _committing(subscription, digest) as batch:

@@ -101,8 +101,22 @@ def snapshot(connect: Connect) -> Iterator[Snapshot]:
         link.query(f"DROP_REPLICATION_SLOT {slot}")
 
 
+def is_this_engine(database: Database) -> bool:
+    """Whether the server is one of this project's, and not PostgreSQL."""
+    text = "SELECT 1 FROM pg_class WHERE relname = 'aurora_stat_statements' AND oid < 16384"
+    return bool(rows(database, text))
+
+
+def has_slot(link: Database, slot: str) -> bool:
+    """Whether the source has a slot."""
+    return bool(rows(link, f"SELECT 1 FROM pg_replication_slots WHERE slot_name = {literal(slot)}"))
+
+
 def retained_bytes(link: Database, slot: str) -> int | None:
-    """How much of its log the source keeps for a slot."""
-    end = "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END"
-    found = rows(link, f"SELECT {end} - restart_lsn FROM pg_replication_slots WHERE slot_name = {literal(slot)}")
+    """How much of its log the source keeps for a slot, if it tells."""
+    kept = "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn"
+    if is_this_engine(link):
+        # Its LSNs do not count bytes. A slot has the limit of its reader, who logs in as this connection has.
+        kept = "pg_size_bytes(current_setting('max_slot_wal_keep_size')) - safe_wal_size"
+    found = rows(link, f"SELECT {kept} FROM pg_replication_slots WHERE slot_name = {literal(slot)}")
     return max(0, int(found[0][0])) if found and found[0][0] else None

@@ -250,7 +250,7 @@ fn classes(d: &Directory) -> Rows {
             } else {
                 method
             },
-            if is_stored { of.oid } else { 0 },
+            if is_stored { of.file_number() } else { 0 },
             if is_shared(of) { GLOBAL_TABLESPACE } else { 0 },
             i32::from(of.letter() == "S"),
             analyzed_rows(d, of).unwrap_or(-1.0),

@@ -21,14 +21,14 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_relation_is_updatable(regclass, bool) int4 stable", |env, a| of_relation(env, a, &|of| Datum::Int(if (1..=of.attributes.len()).any(|number| is_updatable(of, number)) { ALL_CHANGES } else { 0 }))),
     ("pg_column_is_updatable(regclass, int2, bool) bool stable", |env, a| of_relation(env, a, &|of| Datum::Bool(integer(&a[1]) > 0 && is_updatable(of, integer(&a[1]) as usize)))),
     ("pg_relation_filenode(regclass) oid stable", |env, a| of_relation(env, a, &|of| match of.letter() {
-        "r" | "m" | "i" | "S" => Datum::Int(of.oid.into()),
+        "r" | "m" | "i" | "S" => Datum::Int(of.file_number().into()),
         _ => Datum::Null,
     })),
     ("pg_filenode_relation(oid, oid) regclass stable", |env, a| {
-        let is_stored = env.directory()?.relation(oid(&a[1])).is_some_and(|of| matches!(of.letter(), "r" | "m" | "i" | "S"));
-        match is_stored && matches!(oid(&a[0]), 0 | DEFAULT_TABLESPACE) {
-            true => convert(env, &a[1], Type::RegClass),
-            false => Ok(Datum::Null),
+        let found = env.directory()?.relations().find(|of| of.file_number() == oid(&a[1]) && matches!(of.letter(), "r" | "m" | "i" | "S")).map(|of| of.oid);
+        match found.filter(|_| matches!(oid(&a[0]), 0 | DEFAULT_TABLESPACE)) {
+            Some(found) => convert(env, &Datum::Int(found.into()), Type::RegClass),
+            None => Ok(Datum::Null),
         }
     }),
     ("pg_get_replica_identity_index(regclass) regclass stable", |env, a| {

@@ -7,8 +7,8 @@ use aurora_datum::{Datum, Function, Modifier, Type};
 use aurora_engine::{ReferenceDef, Table, Timing};
 use aurora_sql_catalog::materialized::{is_materialized, query_of};
 use aurora_sql_catalog::{
-    FullName, Object, ObjectBody, Sequence, TextCollation, View, has_key, internal_name,
-    visible_indexes,
+    FullName, Object, ObjectBody, Sequence, TextCollation, View, has_key, hashed_oid,
+    internal_name, visible_indexes,
 };
 
 /// The OID of the first view of the catalog itself.
@@ -201,6 +201,14 @@ impl Relation {
     /// The column with this number. The Python API can also constrain a hidden one, which has none.
     pub fn attribute(&self, number: usize) -> Option<&Attribute> {
         self.attributes.get(number.checked_sub(1)?)
+    }
+
+    /// Its `relfilenode`, if it stores anything. That of a table changes when the table gets a new tree.
+    pub fn file_number(&self) -> u32 {
+        match self.as_table().filter(|of| of.id != of.stable_id()) {
+            Some(table) => hashed_oid(table, "file", &table.id.0.to_string()),
+            None => self.oid,
+        }
     }
 
     /// Whether it is a table with an index.
