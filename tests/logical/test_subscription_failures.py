@@ -182,3 +182,13 @@ def test_the_copy_waits_for_a_slot_that_is_created_by_hand(source, db):
     eventually(lambda: db.subscriptions()[0].error is None, every_s=0.05)
     source.sql(change(3))
     assert_equal(source, query_of(db), "history", "total")
+
+
+def test_a_dropped_publication_stops_it(source, db):
+    create_both(source, db, "CREATE TABLE t (id int PRIMARY KEY)")
+    source.sql(f"ALTER DATABASE {source.name} SET client_min_messages = error")
+    subscribe(source, db)
+    catch_up(source, query_of(db))
+    source.sql("DROP PUBLICATION p")
+    source.sql("INSERT INTO t VALUES (1)")
+    assert 'skipped loading publication "p"' in stopped(query_of(db))

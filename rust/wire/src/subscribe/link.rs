@@ -10,7 +10,9 @@ use aurora_sql::subscriptions::ConnectionInfo;
 use aurora_sql::{SourceLink, SourceRows};
 use bytes::{Buf, BytesMut};
 use fallible_iterator::FallibleIterator;
-use postgres_protocol::message::backend::{COPY_DATA_TAG, ErrorResponseBody, Header, Message};
+use postgres_protocol::message::backend::{
+    COPY_DATA_TAG, ErrorFields, ErrorResponseBody, Header, Message, NoticeResponseBody,
+};
 use postgres_protocol::message::frontend;
 
 use crate::incoming::Incoming;
@@ -76,12 +78,28 @@ fn connect(info: &ConnectionInfo) -> Result<Transport> {
     })
 }
 
+fn field_of(mut fields: ErrorFields<'_>, tag: u8) -> Option<String> {
+    let found = fields.find(|of| Ok(of.type_() == tag)).ok()??;
+    Some(String::from_utf8_lossy(found.value_bytes()).into_owned())
+}
+
+/// From version 18 on, a source only warns of a publication that it lacks, and leaves its changes out.
+fn check_notice(body: &NoticeResponseBody) -> Result<()> {
+    let [routine, message] =
+        [b'R', b'M'].map(|tag| field_of(body.fields(), tag).unwrap_or_default());
+    // PostgreSQL may translate the message, and this engine names no routine.
+    if routine != "LoadPublications" && !message.starts_with("skipped loading publication") {
+        return Ok(());
+    }
+    let message =
+        format!("the source lacks a publication, and would leave its changes out: {message}");
+    let remedy = "take it out of the subscription, and copy its tables again if they have changed";
+    Err(Error::new(SqlState::UNDEFINED_OBJECT, message).with_hint(remedy))
+}
+
 /// The source's SQLSTATE is kept only where a caller acts on it. Any other would pass for this cluster's.
 fn reported(body: &ErrorResponseBody) -> Error {
-    let field = |tag: u8| {
-        let found = body.fields().find(|of| Ok(of.type_() == tag)).ok()??;
-        Some(String::from_utf8_lossy(found.value_bytes()).into_owned())
-    };
+    let field = |tag: u8| field_of(body.fields(), tag);
     let (code, texts) = (field(b'C').unwrap_or_default(), [b'M', b'D'].map(field));
     let state = match (code.get(..2), code.as_str()) {
         // The last two say that the slot is in use, and that a lock was not free.
@@ -152,7 +170,10 @@ impl PostgresLink {
                 COPY_BOTH_TAG => Received::StreamBegins,
                 _ => match Message::parse(&mut message) {
                     Ok(Some(Message::ErrorResponse(body))) => return Err(reported(&body)),
-                    Ok(Some(Message::NoticeResponse(_))) => continue,
+                    Ok(Some(Message::NoticeResponse(body))) => {
+                        check_notice(&body)?;
+                        continue;
+                    }
                     Ok(Some(other)) => Received::Other(other),
                     _ => return Err(unexpected()),
                 },

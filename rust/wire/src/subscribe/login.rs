@@ -24,7 +24,7 @@ use crate::upstream::{Credentials, Trust, broken};
 const VERSION_MIN: u32 = 15;
 
 /// These make every value's text exact, and keep the source's defaults from cutting a copy short or hiding rows from it.
-const SETTINGS: [(&str, &str); 12] = [
+const SETTINGS: [(&str, &str); 13] = [
     ("client_encoding", "UTF8"),
     ("DateStyle", "ISO, MDY"),
     ("IntervalStyle", "postgres"),
@@ -34,6 +34,7 @@ const SETTINGS: [(&str, &str); 12] = [
     ("lc_monetary", "C"),
     ("standard_conforming_strings", "on"),
     ("search_path", ""),
+    ("client_min_messages", "warning"),
     ("row_security", "off"),
     ("statement_timeout", "0"),
     ("idle_in_transaction_session_timeout", "0"),
