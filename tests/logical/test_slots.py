@@ -179,6 +179,30 @@ def test_an_exported_snapshot_has_all_that_the_stream_lacks(served: Running, sql
         assert stream.start("other").commit()[1] == [inserted(2)]
 
 
+def assert_frees_its_log(db: au.Cluster) -> None:
+    db.sql("CREATE TABLE later (id int PRIMARY KEY)")
+    position = db.change_log().position
+    db.sql("INSERT INTO later VALUES (1)")
+    eventually(lambda: db.change_log().earliest >= position, every_s=0.1)
+
+
+def test_the_slot_of_a_dropped_database_keeps_no_log(db: au.Cluster) -> None:
+    db.sql("CREATE DATABASE other")
+    with serving(db) as served, served.connect("other") as connection:
+        create_slot(connection)
+    db.sql("DROP DATABASE other")
+    assert_frees_its_log(db)
+
+
+@pytest.mark.crash
+def test_a_temporary_slot_keeps_no_log_after_a_crash(tmp_path: Path) -> None:
+    with ServerProcess(tmp_path) as server, contextlib.closing(server.connect()) as connection:
+        connection.execute("SELECT pg_create_logical_replication_slot('brief', 'test_decoding', temporary => true)")
+        server.__exit__()
+    with au.open(tmp_path / "data") as db:
+        assert_frees_its_log(db)
+
+
 def test_a_temporary_slot_ends_with_its_session(served: Running, sql: psycopg.Connection) -> None:
     with served.connect() as own:
         own.execute("SELECT pg_create_logical_replication_slot('brief', 'test_decoding', temporary => true)")

@@ -32,5 +32,5 @@ pub use messages::{Message, emit_message};
 pub use order::{RowStep, visit_load_in_order, visit_rows_in_order};
 pub use plugins::{PluginOption, Sent, Sink, option_flag};
 pub use rewrites::Rewrites;
-pub use slot::{KeptSlots, Slot};
+pub use slot::{KeptSlots, Slot, drop_slots_of};
 pub use slots::{HeldSlot, NewSlot, Slots};

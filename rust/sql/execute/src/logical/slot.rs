@@ -202,6 +202,22 @@ impl<'a> SlotTable<'a> {
     }
 }
 
+/// Drops the slots of a database, in the transaction that drops that.
+pub fn drop_slots_of(database_oid: u32, txn: &Transaction, waiter: Via<'_>) -> Result<()> {
+    let all = SlotTable::all(txn.database(), waiter.0)?;
+    for slot in all
+        .iter()
+        .filter(|of| of.history.database_oid == database_oid)
+    {
+        let table = txn.step(waiter, |engine, txn| engine.table_in(txn, LOG_SLOTS));
+        if let Some(table) = table.or_sql()? {
+            let key = table.key(&[Value::Text(slot.name().to_owned())]).or_sql()?;
+            (txn.step(waiter, |engine, txn| engine.delete(txn, &table, &key))).or_sql()?;
+        }
+    }
+    Ok(())
+}
+
 /// The slots just before a backtrack. It does not rewind them, because it cannot rewind their consumers.
 #[derive(Default, Serialize, Deserialize)]
 pub struct KeptSlots(Vec<Vec<Value>>);

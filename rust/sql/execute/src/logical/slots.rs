@@ -115,8 +115,8 @@ impl Slots<'_> {
         Ok((self.db.replication_id(Via(self.host)).or_sql()?).unwrap_or_default())
     }
 
-    /// The rows of the table, each with whether it is a slot and whether that is in use. A row stays behind when its
-    /// database is dropped, when its cluster is cloned, and when the process of a temporary slot dies.
+    /// The rows of the table, each with whether it is a slot and whether that is in use. A row stays behind when a
+    /// backtrack undoes its database, when its cluster is cloned, and when the process of a temporary slot dies.
     fn rows(&self) -> Result<Vec<(Slot, bool, bool)>> {
         let all = SlotTable::all(&self.db, self.host)?;
         if all.is_empty() {
@@ -155,7 +155,7 @@ impl Slots<'_> {
     }
 
     /// Deletes the rows that are no slots, and returns the others.
-    fn sweep(&self) -> Result<Vec<Slot>> {
+    pub fn sweep(&self) -> Result<Vec<Slot>> {
         let mut slots = Vec::new();
         for (slot, exists, _) in self.rows()? {
             if exists {

@@ -7,7 +7,8 @@ use aurora_datum::{Context, Result, SqlState};
 use aurora_session::{Host, Via};
 use aurora_sql_catalog::EngineCatalog;
 use aurora_sql_catalog::error::OrSql;
-use aurora_sql_execute::Timed;
+use aurora_sql_execute::logical::Slots;
+use aurora_sql_execute::{Timed, with_present_names};
 use aurora_sql_schema::{Conversion, Ddl, pending_conversions};
 use aurora_sql_syntax::with_large_stack;
 use aurora_sql_system::settings::Settings;
@@ -26,6 +27,8 @@ impl SqlDatabase {
             let timed = Timed::starting(host, Some(WAIT_MAX));
             pending_conversions(&EngineCatalog::seen_by(&self.db, None, Via(&timed))?)
         };
+        // Whoever next creates, takes or drops a slot makes up for a failure.
+        let _ = self.sweep_slots(&Timed::starting(host, Some(WAIT_MAX)));
         let mut lines = Vec::new();
         for conversion in find().unwrap_or_default() {
             let notes = match with_large_stack(|| self.convert(host, &conversion)) {
@@ -51,6 +54,19 @@ impl SqlDatabase {
             lines.extend(notes.into_iter().map(line));
         }
         lines
+    }
+
+    /// Deletes the temporary slots that a crash has left. No view shows them, and they would keep the log.
+    fn sweep_slots(&self, host: &dyn Host) -> Result<()> {
+        self.db.cluster().or_sql()?.check_writable().or_sql()?;
+        let slots = Slots {
+            db: self.db.clone(),
+            settings: self.defaults.clone(),
+            context: Context::default(),
+            host,
+            with_present_names,
+        };
+        slots.sweep().map(drop)
     }
 
     fn convert(&self, host: &dyn Host, conversion: &Conversion) -> Result<Vec<String>> {

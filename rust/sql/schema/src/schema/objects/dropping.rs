@@ -197,6 +197,15 @@ impl Ddl<'_> {
                 .try_for_each(|item| self.edit().lock(&item.lock_name()).map(drop))
                 .or_sql()?;
         };
+        for item in items {
+            if let Item::Object(oid) = item
+                && objects
+                    .get(*oid)
+                    .is_some_and(|of| of.kind() == ObjectKind::Database)
+            {
+                aurora_sql_execute::logical::drop_slots_of(*oid, self.txn, self.waiter)?;
+            }
+        }
         let mut tables = Vec::new();
         let alteration = |table: &str| self.lock(table).map(|table| self.altering(table));
         for item in doomed.iter().filter(|item| {
