@@ -167,11 +167,11 @@ def test_psql_lists_it_and_a_dump_restores_it(db):
         assert other.sql(text).to_list() == db.sql(text).to_list() != []
 
 
-def test_other_roles_do_not_see_the_password(db):
+@pytest.mark.parametrize("gap", [" ", " /* x */ ", " -- x\n", "--\r\n -- y\n\n"])
+def test_other_roles_do_not_see_the_password(db, gap):
     db.sql("CREATE ROLE watcher LOGIN IN ROLE pg_monitor")
-    create = (
-        "CREATE SUBSCRIPTION s CONNECTION 'postgresql://u:secret@127.0.0.1:1/d' PUBLICATION p WITH (connect = false)"
-    )
+    url = "postgresql://u:secret@127.0.0.1:1/d"
+    create = f"CREATE{gap}SUBSCRIPTION s CONNECTION '{url}' PUBLICATION p WITH (connect = false)"
     with serving(db) as served, served.connect() as admin, served.connect(user="watcher") as watcher:
         admin.execute(create)
         for relation in ("pg_subscription", "pg_stat_activity", "aurora_stat_statements", "aurora_stat_subscription"):

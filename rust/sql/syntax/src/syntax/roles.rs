@@ -194,9 +194,11 @@ pub fn connection_string_at(text: &str) -> Option<usize> {
     let lower = text.to_ascii_lowercase();
     let follows_verb = |(at, _): &(usize, &str)| {
         let before = lower[..*at].trim_end();
-        ["create", "alter", "*/"]
-            .iter()
-            .any(|of| before.ends_with(of))
+        let line = before.rsplit(['\n', '\r']).next().unwrap_or_default();
+        let follows_comment = before.ends_with("*/") || line.contains("--");
+        let is_verb =
+            |verb: &&str| before.ends_with(*verb) || follows_comment && before.contains(*verb);
+        ["create", "alter"].iter().any(is_verb)
     };
     let (at, _) = lower.match_indices("subscription").find(follows_verb)?;
     Some(at + lower[at..].find("connection")? + "connection".len())
