@@ -124,6 +124,7 @@ pub use types::user::{
 };
 pub use types::{Modifier, Type, format_type};
 pub use value::array::Array;
+pub use value::binary::EPOCH_US;
 pub use value::custom::{Custom, CustomValue};
 pub use value::modifier::apply_modifier;
 pub use value::vector::Vector;

@@ -8,8 +8,9 @@
 mod command;
 mod stream;
 
+use aurora_datum::custom::lsn_text;
 use aurora_datum::{Datum, Error, Result, SqlState, Type};
-use aurora_sql::logical::{NewSlot, PluginOption, current_lsn, lsn_text, option_flag};
+use aurora_sql::logical::{NewSlot, PluginOption, current_lsn, option_flag};
 use aurora_sql::{Host, OrSql, Session, SlotSnapshot};
 
 pub(crate) use command::Command;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{EPOCH_US, Error, Result, SqlState};
 use aurora_runtime::wall_us;
 use aurora_sql::logical::{Decoder, PluginOption, Sent, Sink, Slots};
 use aurora_sql::{Host, Notice, OrSql, SenderProgress, Session, TransactionStatus, parse_number};
@@ -10,8 +10,6 @@ use bytes::{Buf, BytesMut};
 
 use crate::incoming::violation;
 
-/// From 1970 to 2000, where PostgreSQL's times begin.
-const EPOCH_US: i64 = 946_684_800_000_000;
 /// At the end of the log, the stream looks again after a pause, which doubles between these limits.
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 const PAUSE_MAX: Duration = Duration::from_millis(16);

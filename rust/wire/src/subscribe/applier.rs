@@ -4,12 +4,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::custom::{lsn_text, parse_lsn};
+use aurora_datum::{EPOCH_US, Error, Result, SqlState};
 use aurora_runtime::wall_us;
 use aurora_session::{Interruptible, LogFault, ReplicationState, StateChanges};
-use aurora_sql::subscriptions::{
-    Entry, Progress, Streaming, TableState, TableStates, lsn_text, parse_lsn,
-};
+use aurora_sql::subscriptions::{Entry, Progress, Streaming, TableState, TableStates};
 use aurora_sql::{OrSql, SourceLink, SourceTable, SqlDatabase, Subscribed, Subscriber, Target};
 use bytes::BufMut;
 use postgres_protocol::escape::escape_literal;
@@ -17,7 +16,7 @@ use postgres_protocol::message::frontend::CopyData;
 use rustc_hash::FxHashMap;
 
 use super::link::{PostgresLink, Received};
-use super::messages::{Boundary, Change, Commit, EPOCH_US};
+use super::messages::{Boundary, Change, Commit};
 use super::spool::Spool;
 use crate::binlog::input::{Input, malformed};
 use crate::upstream::{broken, silent};

@@ -1,12 +1,9 @@
 //! Reads the messages of `pgoutput`, in version 2 of its protocol, with values as text.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{EPOCH_US, Error, Result, SqlState};
 use aurora_sql::{Cell, SourceTable};
 
 use crate::binlog::input::Input;
-
-/// The microseconds from 1970 to 2000, where PostgreSQL's clock begins.
-pub(super) const EPOCH_US: i64 = 946_684_800_000_000;
 
 pub(super) type Row<'b> = Vec<Cell<'b>>;
 

@@ -46,14 +46,24 @@ fn moved(position: &Datum, by: &Numeric) -> Result<Datum> {
         .ok_or_else(|| Error::invalid_parameter("pg_lsn out of range"))
 }
 
-fn parse(_: &Context, text: &str, ty: Type) -> Result<Datum> {
+/// A position as PostgreSQL writes it.
+pub fn lsn_text(lsn: u64) -> String {
+    format!("{:X}/{:X}", lsn >> 32, lsn as u32)
+}
+
+/// The reverse of [`lsn_text`].
+pub fn parse_lsn(text: &str) -> Option<u64> {
     let half = |digits: &str| {
         let is_valid = digits.len() <= 8 && !digits.starts_with('+');
         u64::from_str_radix(digits, 16).ok().filter(|_| is_valid)
     };
-    text.split_once('/')
-        .and_then(|(high, low)| Some(Datum::custom(LogPosition(half(high)? << 32 | half(low)?))))
-        .ok_or_else(|| Error::invalid_input(ty, text))
+    let (high, low) = text.split_once('/')?;
+    Some(half(high)? << 32 | half(low)?)
+}
+
+fn parse(_: &Context, text: &str, ty: Type) -> Result<Datum> {
+    let lsn = parse_lsn(text).ok_or_else(|| Error::invalid_input(ty, text))?;
+    Ok(Datum::custom(LogPosition(lsn)))
 }
 
 impl CustomValue for LogPosition {
@@ -62,7 +72,7 @@ impl CustomValue for LogPosition {
     }
 
     fn text(&self, _: &Context) -> Result<String> {
-        Ok(format!("{:X}/{:X}", self.0 >> 32, self.0 as u32))
+        Ok(lsn_text(self.0))
     }
 
     fn send(&self, _: &Context, out: &mut Vec<u8>) -> Result<()> {

@@ -25,7 +25,7 @@ mod xid8;
 pub use crate::tid::{Tid, TidAliases};
 pub use bits::{BIT, VARBIT};
 pub use jsonpath::JSONPATH;
-pub use lsn::LogPosition;
+pub use lsn::{LogPosition, lsn_text, parse_lsn};
 pub use network::{CIDR, INET};
 pub use range::{RANGES, RangeFamily};
 pub use refcursor::REFCURSOR;

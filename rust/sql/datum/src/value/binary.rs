@@ -15,7 +15,8 @@ use crate::types::Type;
 
 /// The binary form counts from 2000-01-01.
 pub(crate) const EPOCH_DAYS: i32 = 10_957;
-pub(crate) const EPOCH_US: i64 = EPOCH_DAYS as i64 * DAY_US;
+/// The microseconds from 1970 to 2000, where PostgreSQL's times begin.
+pub const EPOCH_US: i64 = EPOCH_DAYS as i64 * DAY_US;
 const FIRST_USER_OID: u32 = 16_384;
 const JSONB_VERSION: u8 = 1;
 /// The sign field of a `numeric`, with the text that it stands for.

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aurora_datum::custom::lsn_text;
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{LogEntry, LogEvent, RowImages, Table};
 use aurora_session::{ChangeReader, Interruptible, LoadCursor, OBJECTS_TABLE};
@@ -14,7 +15,7 @@ use aurora_sql_catalog::publications::is_publishable;
 use rustc_hash::FxHashMap;
 
 use super::history::{History, changed_object};
-use super::lsn::{end_lsn, is_end, lsn_text, next_change, position_at};
+use super::lsn::{end_lsn, is_end, next_change, position_at};
 use super::messages::{BACKTRACK_MARK, MESSAGES_TABLE, Message};
 use super::order::{RowStep, visit_load_in_order, visit_rows_in_order};
 use super::plugins::{self, Commit, Output, Plugin, PluginOption, Sink};

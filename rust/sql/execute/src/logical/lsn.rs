@@ -37,10 +37,6 @@ pub(super) fn next_change(lsn: u64, commit: u64) -> u64 {
     (lsn + 1 + u64::from(is_end(lsn + 1))).min(commit - 1)
 }
 
-pub fn lsn_text(lsn: u64) -> String {
-    format!("{:X}/{:X}", lsn >> 32, lsn as u32)
-}
-
 /// The end of the log at one of the volume's LSNs, or now. `None` unless the cluster has had a slot and the log is on.
 pub fn current_lsn(db: &Database, host: &dyn Host, at: Option<Lsn>) -> Result<Option<u64>> {
     let slots = db.step(Via(host), |engine| {

@@ -27,10 +27,10 @@ mod slot;
 mod slots;
 
 pub use decoder::Decoder;
-pub use lsn::{current_lsn, end_lsn, lsn_text};
+pub use lsn::{current_lsn, end_lsn};
 pub use messages::{Message, emit_message};
 pub use order::{RowStep, visit_load_in_order, visit_rows_in_order};
-pub use plugins::{PluginOption, Sent, Sink, option_flag};
+pub use plugins::{PluginOption, Sent, Sink, flag_value, option_flag};
 pub use rewrites::Rewrites;
 pub use slot::{KeptSlots, Slot, drop_slots_of};
-pub use slots::{HeldSlot, NewSlot, Slots};
+pub use slots::{HeldSlot, NewSlot, Slots, check_slot_name};

@@ -36,7 +36,8 @@ fn no_slot(name: &str) -> Error {
     Error::new(SqlState::UNDEFINED_OBJECT, message)
 }
 
-fn check_name(name: &str) -> Result<()> {
+/// Refuses a name that no slot can have, here or in PostgreSQL.
+pub fn check_slot_name(name: &str) -> Result<()> {
     let is_valid = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_');
     let (state, fault) = match name.len() {
         0 => (SqlState::INVALID_NAME, "is too short"),
@@ -45,8 +46,9 @@ fn check_name(name: &str) -> Result<()> {
         _ => (SqlState::NAME_TOO_LONG, "is too long"),
     };
     Err(
-        Error::new(state, format!("replication slot name \"{name}\" {fault}"))
-            .with_hint("use 1 to 63 lower case letters, digits and underscores"),
+        Error::new(state, format!("replication slot name \"{name}\" {fault}")).with_hint(
+            "give the slot a name of 1 to 63 lower case letters, digits and underscores",
+        ),
     )
 }
 
@@ -201,7 +203,7 @@ impl Slots<'_> {
     /// Stores a new slot at the end of the log. It stays temporary until [`Slots::finish_creation`].
     fn reserve(&self, new: &NewSlot<'_>) -> Result<HeldSlot> {
         self.check_usable()?;
-        check_name(new.name)?;
+        check_slot_name(new.name)?;
         if !PLUGINS.contains(&new.plugin) {
             let error = Error::unsupported(format!("the output plugin \"{}\"", new.plugin));
             return Err(error.with_hint(format!("use {}", PLUGINS.join(" or "))));

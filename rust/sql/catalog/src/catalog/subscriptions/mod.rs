@@ -11,7 +11,7 @@ use aurora_sql_syntax::ObjectKind;
 use serde::{Deserialize, Serialize};
 
 pub use connection::{ConnectionInfo, SslMode};
-pub use progress::{Entry, Progress, TableState, TableStates, lsn_text, parse_lsn};
+pub use progress::{Entry, Progress, TableState, TableStates};
 
 use super::objects::{Object, ObjectBody, Objects};
 

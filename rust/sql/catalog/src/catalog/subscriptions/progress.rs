@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use aurora_datum::custom::{lsn_text, parse_lsn};
 use aurora_session::ReplicationState;
 
 /// One of its names. The Python package has the same list.
@@ -67,18 +68,6 @@ impl Entry {
     pub fn all_names(oid: u32) -> impl Iterator<Item = String> {
         (NAMES.iter()).map(move |name| format!("subscription {oid} {name}"))
     }
-}
-
-/// A position in PostgreSQL's log, as that writes it.
-pub fn lsn_text(lsn: u64) -> String {
-    format!("{:X}/{:X}", lsn >> 32, lsn as u32)
-}
-
-/// The reverse of [`lsn_text`].
-pub fn parse_lsn(text: &str) -> Option<u64> {
-    let (high, low) = text.split_once('/')?;
-    let half = |digits| u32::from_str_radix(digits, 16).ok().map(u64::from);
-    Some(half(high)? << 32 | half(low)?)
 }
 
 /// How far a table of a subscription is.

@@ -2,6 +2,7 @@
 
 use std::iter::repeat_n;
 
+use aurora_datum::custom::lsn_text;
 use aurora_datum::custom::{LogPosition, Xid};
 use aurora_datum::{Datum, Error, Result, SqlState, decode_text};
 use aurora_sql_catalog::missing;
@@ -16,7 +17,7 @@ use super::object_names::with_present_names;
 use crate::execute::env::Env;
 use crate::execute::host::Timed;
 use crate::logical::{
-    Decoder, Message, NewSlot, PluginOption, Sent, Sink, Slots, current_lsn, emit_message, lsn_text,
+    Decoder, Message, NewSlot, PluginOption, Sent, Sink, Slots, current_lsn, emit_message,
 };
 
 #[rustfmt::skip]

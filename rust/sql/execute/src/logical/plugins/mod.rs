@@ -157,17 +157,18 @@ fn unknown_option((name, value): &PluginOption) -> Error {
     Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-/// A Boolean option. One without a value is on.
-pub fn option_flag(option: &PluginOption) -> Result<bool> {
-    match option
-        .1
-        .as_deref()
-        .map(|text| Datum::parse(&Context::default(), text, Type::Bool))
-    {
-        None => Ok(true),
-        Some(Ok(Datum::Bool(is_on))) => Ok(is_on),
-        Some(_) => Err(invalid_option(option)),
+/// What the value of a Boolean option says, if it is valid. An option without a value is on.
+pub fn flag_value(value: Option<&str>) -> Option<bool> {
+    match value.map(|text| Datum::parse(&Context::default(), text, Type::Bool)) {
+        None => Some(true),
+        Some(Ok(Datum::Bool(is_on))) => Some(is_on),
+        Some(_) => None,
     }
+}
+
+/// A Boolean option of a plugin or of a command.
+pub fn option_flag(option: &PluginOption) -> Result<bool> {
+    flag_value(option.1.as_deref()).ok_or_else(|| invalid_option(option))
 }
 
 /// Whether the text formats write the values of a type without quotes.

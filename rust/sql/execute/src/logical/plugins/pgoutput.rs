@@ -5,7 +5,7 @@
 use std::io::Write;
 use std::rc::Rc;
 
-use aurora_datum::{Error, Result, SqlState, Type};
+use aurora_datum::{EPOCH_US, Error, Result, SqlState, Type};
 use aurora_page::Value;
 use aurora_scan::expr::{BoundExpr, ColumnName, Expr};
 use aurora_sql_catalog::PG_CATALOG;
@@ -19,8 +19,6 @@ use crate::logical::messages::Message;
 use crate::logical::order::RowStep;
 use crate::logical::relation::{Column, Relation};
 
-/// From 1970 to 2000, where PostgreSQL's times begin.
-const EPOCH_US: i64 = 946_684_800_000_000;
 const VERSION_MAX: u32 = 4;
 /// A type with this OID or a higher one differs between servers, so the consumer is told its name.
 const FIRST_NAMED_TYPE: u32 = 10_000;

@@ -4,6 +4,7 @@ mod options;
 
 use std::rc::Rc;
 
+use aurora_datum::custom::lsn_text;
 use aurora_datum::{Result, SqlState, Type};
 use aurora_page::Value;
 use aurora_sql_catalog::primary_key;
@@ -12,7 +13,6 @@ use aurora_sql_syntax::error::fail;
 use rustc_hash::FxHashMap;
 
 use super::{Output, Plugin, PluginOption, is_number};
-use crate::logical::lsn::lsn_text;
 use crate::logical::messages::Message;
 use crate::logical::order::RowStep;
 use crate::logical::relation::{Column, Relation};

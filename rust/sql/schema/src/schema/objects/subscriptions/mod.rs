@@ -5,21 +5,21 @@ mod source;
 
 use std::sync::Arc;
 
+use aurora_datum::custom::{lsn_text, parse_lsn};
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::LOG_STATE;
 use aurora_session::{ReplicationState, StateChanges};
 use aurora_sql_catalog::error::{OrSql, already_exists};
 use aurora_sql_catalog::predefined::CREATE_SUBSCRIPTION;
-use aurora_sql_catalog::subscriptions::{
-    Entry, Progress, Subscription, TableState, TableStates, lsn_text, parse_lsn,
-};
+use aurora_sql_catalog::subscriptions::{Entry, Progress, Subscription, TableState, TableStates};
 use aurora_sql_catalog::{Catalog, Guarded, Object, ObjectBody, missing};
+use aurora_sql_execute::logical::check_slot_name;
 use aurora_sql_syntax::error::{fail, syntax_error};
 use aurora_sql_syntax::{
     ListChange, ObjectKind, RoleName, SubscriptionAction, SubscriptionStatement,
 };
 
-use options::{Options, STORED, check_slot_name};
+use options::{Options, STORED};
 use source::Source;
 pub use source::{Connector, SourceLink, SourceRows, install_connector};
 

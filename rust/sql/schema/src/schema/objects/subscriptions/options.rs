@@ -1,7 +1,8 @@
 //! The options of the statements on a subscription.
 
-use aurora_datum::{Error, NAME_BYTES_MAX, Result, SqlState};
+use aurora_datum::{Error, Result, SqlState};
 use aurora_sql_catalog::subscriptions::{Streaming, Subscription};
+use aurora_sql_execute::logical::flag_value;
 use aurora_sql_syntax::SubscriptionOptions;
 use aurora_sql_syntax::error::{fail, syntax_error};
 
@@ -11,28 +12,6 @@ pub(super) const STORED: &str = "slot_name binary streaming synchronous_commit t
 
 #[derive(Clone, Copy)]
 pub(super) struct Options<'s>(&'s SubscriptionOptions);
-
-fn boolean(text: &str) -> Option<bool> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "on" | "1" => Some(true),
-        "false" | "off" | "0" => Some(false),
-        _ => None,
-    }
-}
-
-pub(super) fn check_slot_name(name: &str) -> Result<()> {
-    let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_');
-    let (state, fault) = match name.len() {
-        0 => (SqlState::INVALID_NAME, "is too short"),
-        length if length > NAME_BYTES_MAX => (SqlState::NAME_TOO_LONG, "is too long"),
-        _ if name.bytes().all(is_allowed) => return Ok(()),
-        _ => (SqlState::INVALID_NAME, "contains invalid character"),
-    };
-    Err(
-        Error::new(state, format!("replication slot name \"{name}\" {fault}"))
-            .with_hint("set slot_name to 1 to 63 lower case letters, digits and underscores"),
-    )
-}
 
 impl<'s> Options<'s> {
     /// Refuses an option that is in none of the lists of names.
@@ -62,7 +41,7 @@ impl<'s> Options<'s> {
         let Some((_, value)) = self.0.iter().find(|of| of.0 == name) else {
             return Ok(None);
         };
-        match value.as_deref().map_or(Some(true), boolean) {
+        match flag_value(value.as_deref()) {
             None => syntax_error(format!("{name} requires a Boolean value")),
             flag => Ok(flag),
         }
@@ -110,7 +89,9 @@ impl<'s> Options<'s> {
         };
         if let Some(text) = self.text("synchronous_commit")? {
             let levels = ["local", "remote_write", "remote_apply"];
-            if boolean(text).is_none() && !levels.iter().any(|of| of.eq_ignore_ascii_case(text)) {
+            if flag_value(Some(text)).is_none()
+                && !levels.iter().any(|of| of.eq_ignore_ascii_case(text))
+            {
                 let message =
                     format!("invalid value for parameter \"synchronous_commit\": \"{text}\"");
                 return fail(SqlState::INVALID_PARAMETER_VALUE, message);

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
+use aurora_datum::custom::parse_lsn;
 use aurora_datum::{Error, Result, SqlState};
 use aurora_session::Host;
-use aurora_sql_catalog::subscriptions::{ConnectionInfo, parse_lsn};
+use aurora_sql_catalog::subscriptions::ConnectionInfo;
 use aurora_sql_syntax::string_literal;
 
 /// The rows of a result, as texts.
