@@ -112,6 +112,19 @@ def test_the_commands_move_a_database_under_load(source, cluster_dir):
         assert query_of(db, source.name)("SELECT nextval('t_id_seq')") == source.sql("SELECT nextval('t_id_seq')")
 
 
+def test_a_promotion_is_refused_while_the_source_takes_writes(source, db):
+    source.sql("CREATE TABLE t (id int PRIMARY KEY)")
+    db.follow_postgres(source.url)
+    with writing(source, "INSERT INTO t VALUES ({})".format) as wait_for_more:
+        wait_for_more()
+        with pytest.raises(ReplicationStopped, match="still takes writes"):
+            db.promote()
+        wait_for_more()
+    assert (len(source.slots()), db.replication().state) == (1, "following")
+    db.promote()
+    assert texts(query_of(db, source.name), "t") == texts(source.sql, "t")
+
+
 def test_all_obstacles_are_listed_and_nothing_is_changed(source, cluster_dir):
     source.sql("""
         CREATE TABLE keyless (n int); CREATE TABLE fine (id int PRIMARY KEY);

@@ -27,6 +27,8 @@ from aurora_engine.replication.postgres.subscription import Subscription, new_ru
 from aurora_engine.replication.state import SubscriptionStatus
 
 _POLL_S = 0.02
+_QUIET_S = 1.0
+"""A promotion watches the source for writes for at least this long."""
 _log = logging.getLogger("aurora_engine")
 _starting = threading.Lock()
 
@@ -214,6 +216,23 @@ class PostgresFollowing(MySqlFollowing):
                     return [*faults, *digest.faults()]
                 time.sleep(_POLL_S)
 
+    def _await_quiet(self, subscription: Subscription) -> mirror.Sequences | None:
+        """Catches up once more. Returns the source's sequences, or ``None`` if anything is still written there."""
+
+        def look() -> tuple[mirror.Sequences, list[str | None]]:
+            with source.connection(subscription.connect) as link:
+                sequences = mirror.read_sequences(link)
+            return sequences, [subscription.read().get(state.TIME), Subscription.of(self, subscription.oid).digest]
+
+        before = look()
+        time.sleep(_QUIET_S)
+        # The snapshot of a catch-up need not wait for open transactions. One that ends before it is applied.
+        with source.connection(subscription.connect) as link:
+            if mirror.has_writers(link):
+                return None
+        self._catch_up(subscription)
+        return before[0] if look() == before else None
+
     def promote(self, *, at: int | None = None, allow_inexact_keys: bool = False, catch_up: bool = True) -> int | None:  # noqa: D102
         if (subscription := self._mirror()) is None:
             return super().promote(at=at, allow_inexact_keys=allow_inexact_keys, catch_up=catch_up)
@@ -229,8 +248,10 @@ class PostgresFollowing(MySqlFollowing):
                 if faults := self._catch_up(subscription):
                     lines = "".join(f"\n- {fault}" for fault in faults)
                     raise ReplicationStopped(f"the cluster lacks parts of its source, {refusal}:{lines}", position=None)
-                with source.connection(subscription.connect) as link:
-                    sequences = mirror.read_sequences(link)
+                if (still := self._await_quiet(subscription)) is None:
+                    message = f"the source still takes writes, which the cluster would lose, {refusal}"
+                    raise ReplicationStopped(f"{message}; or else stop those writes first", position=None)
+                sequences = still
         with changing_cluster(self, "failover", "promote cluster"):
             return self._end_mirror(subscription, sequences)
 

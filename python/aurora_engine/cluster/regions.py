@@ -222,7 +222,7 @@ class Regions(ChangeLogging):
         """Applies the rest of the source's log, and makes this read-only cluster writable. Returns the last position.
 
         It does not stop the source, whose later commits never arrive. To lose nothing, stop the source's writers first,
-        or use ``switch_over``.
+        or use ``switch_over``. A mirror of PostgreSQL refuses while it sees writes at its source.
 
         Args:
             at: Promote it only if it has applied exactly this position. It then applies nothing more.

@@ -371,6 +371,15 @@ def copy_again(subscription: Subscription, oid: int) -> None:
         _await_copies(batch, digest, [key for key, table in digest.tables.items() if table.oid == oid])
 
 
+def has_writers(link: Database) -> bool:
+    """Whether a transaction that is still open has written to a table of the source."""
+    text = f"""SELECT 1 FROM pg_locks l JOIN pg_class c ON c.oid = l.relation AND c.relkind IN ('r', 'p')
+            JOIN pg_namespace n ON n.oid = c.relnamespace AND {catalog.IS_OWN}
+        WHERE l.mode = 'RowExclusiveLock'
+            AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database()) LIMIT 1"""
+    return bool(rows(link, text))
+
+
 Sequences = dict[str, tuple[str, str]]
 """The last value of each sequence and whether that was used, by its name."""
 
