@@ -274,6 +274,19 @@ def test_a_clone_is_promoted_without_the_slot_and_passes_its_stored_numbers(sour
         assert_mirrors(source, db)
 
 
+def test_a_promotion_names_the_slot_that_a_backtrack_has_left(source, cluster_dir, caplog):
+    source.sql("CREATE TABLE t (id int PRIMARY KEY)")
+    with au.open(cluster_dir) as db:
+        db.sql("CREATE TABLE own (id int PRIMARY KEY)")
+        db.snapshot("before")
+        db.follow_postgres(source.url)
+        db.backtrack("before")
+        db.promote()
+        assert db.replication() is None
+    [slot] = source.slots()
+    assert f"pg_drop_replication_slot('{slot}')" in caplog.text
+
+
 @pytest.mark.skipif(not POSTGRES_15.exists(), reason="PostgreSQL 15 is not installed")
 def test_an_owner_of_the_tables_can_follow_postgresql_15_and_promote_without_it(cluster_dir, caplog):
     with postgres.running_server(POSTGRES_15, **SETTINGS) as server, au.open(cluster_dir) as db:

@@ -169,7 +169,7 @@ class PostgresFollowing(MySqlFollowing):
                 raise InvalidOption(message, option="url", expected="the cluster's source", got=login.shown)
         with subscription.batch() as batch:
             batch.query(f"ALTER SUBSCRIPTION {mirror.NAME} CONNECTION {source.literal(login.connection)}")
-            batch.commit([], [(state.POSTGRES, f"{subscription.oid} {login.shown}")])
+            batch.commit([], [(state.POSTGRES, f"{subscription.oid} {subscription.slot} {login.shown}")])
         return subscription.database
 
     def _running(self, subscription: Subscription | None) -> Subscription:
@@ -235,7 +235,18 @@ class PostgresFollowing(MySqlFollowing):
 
     def promote(self, *, at: int | None = None, allow_inexact_keys: bool = False, catch_up: bool = True) -> int | None:  # noqa: D102
         if (subscription := self._mirror()) is None:
-            return super().promote(at=at, allow_inexact_keys=allow_inexact_keys, catch_up=catch_up)
+            undone = state.read(self).get(state.POSTGRES)
+            position = super().promote(at=at, allow_inexact_keys=allow_inexact_keys, catch_up=catch_up)
+            if undone is not None:
+                oid, slot, url = undone.split(" ")
+                state.update(self, dict.fromkeys(state.subscription_names(state.read(self), int(oid))))
+                _log.warning(
+                    "the replication slot was not dropped, because a backtrack has undone the login to %s; unless "
+                    "another cluster still follows by it, %s",
+                    url,
+                    mirror.slot_remedy(slot),
+                )
+            return position
         check_flag("catch_up", catch_up)
         entries, sequences = subscription.read(), {}
         if at is not None:

@@ -27,7 +27,7 @@ PROMOTED = "promoted"
 BINLOG_RESUMED = "binlog resumed"
 """Up to this position, the cluster's own binary log has substitutes for values that MySQL lacks."""
 POSTGRES = "postgres"
-"""In place of ``SOURCE`` if the cluster mirrors a PostgreSQL database: the OID of the subscription, and the URL."""
+"""In place of ``SOURCE`` if the cluster mirrors a PostgreSQL database: the subscription's OID and slot, and the URL."""
 IDENTITY = "identity"
 """The cluster's id and its timeline. It is not stored."""
 _OWNERS = {SOURCE: "source of", REPLICAS: "replicas of"}
@@ -92,6 +92,11 @@ def update(
 def subscription_name(oid: int, name: str) -> str:
     """The name in the state of an entry of a subscription."""
     return f"subscription {oid} {name}"
+
+
+def subscription_names(state: State, oid: int) -> list[str]:
+    """The names in the state of all entries that a subscription has."""
+    return [name for name in state if name.startswith(subscription_name(oid, ""))]
 
 
 def subscription_oids(state: State) -> set[int]:
@@ -206,7 +211,7 @@ def status_of(state: State, *, is_running: bool) -> ReplicationStatus | None:
     if READ_ONLY not in state:
         return None
     if (oid := mirror_of(state)) is not None:
-        return _status_of_mirror(state[POSTGRES].partition(" ")[2], of_subscription(state, oid), is_running=is_running)
+        return _status_of_mirror(state[POSTGRES].rpartition(" ")[2], of_subscription(state, oid), is_running=is_running)
     error, is_running = state.get(APPLY_ERROR) or state.get(LINK_ERROR), is_running and SOURCE in state
     if former := state.get(f"former {SOURCE}"):
         error = f"it was copied or backtracked while it followed {former}; call follow() or promote()"

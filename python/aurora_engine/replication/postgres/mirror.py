@@ -150,7 +150,7 @@ def _subscribe(cluster: _engine.Cluster, found: Survey) -> Subscription:
         )
     subscription = next(one for one in Subscription.all(cluster) if one.slot == slot)
     phase = state.STARTING_IN_NEW if is_new else state.STARTING
-    role = [(state.READ_ONLY, _FOLLOWS), (state.POSTGRES, f"{subscription.oid} {found.login.shown}")]
+    role = [(state.READ_ONLY, _FOLLOWS), (state.POSTGRES, f"{subscription.oid} {slot} {found.login.shown}")]
     with subscription.batch() as batch:
         batch.store_schema(Digest().text())
         batch.commit([(state.READ_ONLY, None)], [*role, *subscription.named({state.PHASE: phase})])
@@ -184,7 +184,11 @@ def start(cluster: _engine.Cluster, found: Survey, watch: copying.Watch) -> None
                 set_sequences(batch, read_sequences(link))
                 batch.store_schema(digest.text())
                 retained = source.retained_bytes(link, subscription.slot or "")
-                entries = {state.RUN: new_run(), state.PHASE: None, state.RETAINED: None if retained is None else str(retained)}
+                entries = {
+                    state.RUN: new_run(),
+                    state.PHASE: None,
+                    state.RETAINED: None if retained is None else str(retained),
+                }
                 batch.commit([], subscription.named(entries))
     except BaseException as error:
         try:
@@ -224,15 +228,19 @@ def leave_source(subscription: Subscription) -> None:
                     raise
             link.query(f"DROP PUBLICATION IF EXISTS {slot}")
     except LinkError as error:
-        remedy = f"SELECT pg_drop_replication_slot('{slot}'); DROP PUBLICATION {slot};"
-        raise LinkError(f"{error}; the source keeps its log until you run there: {remedy}") from error
+        raise LinkError(f"{error}; {slot_remedy(slot or '')}") from error
+
+
+def slot_remedy(slot: str) -> str:
+    """Tells the user how to drop what a mirror has left at its source."""
+    statements = f"SELECT pg_drop_replication_slot('{slot}'); DROP PUBLICATION {slot};"
+    return f"the source keeps its log until you run there: {statements}"
 
 
 def end(subscription: Subscription, batch: _engine.SubscriptionBatch) -> None:
     """Removes the subscription, makes the cluster writable, and commits."""
     batch.store_schema(None)
-    prefix = state.subscription_name(subscription.oid, "")
-    names = [name for name in state.read(subscription.cluster) if name.startswith(prefix)]
+    names = state.subscription_names(state.read(subscription.cluster), subscription.oid)
     batch.commit([], [(name, None) for name in (*names, state.READ_ONLY, state.POSTGRES)])
 
 
