@@ -46,11 +46,16 @@ def test_relfilenode_follows_rewrites(sql: psycopg.Connection) -> None:
     assert (files[0] == files[1], len(set(files))) == (True, 3)
 
 
-def test_a_rewrite_that_keeps_the_type_is_followed(old: Running, sql: psycopg.Connection, db: au.Cluster) -> None:
+@pytest.mark.parametrize(
+    ("change", "row"), [("ALTER n TYPE int USING n * 2", "(1,2)"), ("DROP n; ALTER TABLE t ADD n int", "(1,)")]
+)
+def test_new_values_in_a_column_that_looks_the_same_are_followed(
+    old: Running, sql: psycopg.Connection, db: au.Cluster, change: str, row: str
+) -> None:
     sql.execute("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1)")
     db.follow_postgres(old.url())
-    sql.execute("ALTER TABLE t ALTER n TYPE int USING n * 2")
-    eventually(lambda: texts(query_of(db), "t") == ["(1,2)"], every_s=0.1)
+    sql.execute(f"ALTER TABLE t {change}")
+    eventually(lambda: texts(query_of(db), "t") == [row], every_s=0.1)
 
 
 def test_the_retained_log_is_counted_in_bytes(old: Running, sql: psycopg.Connection) -> None:

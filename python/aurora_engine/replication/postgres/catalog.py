@@ -198,7 +198,9 @@ def _tables(database: Database) -> dict[str, Table]:
         oid: Table(int(oid), schema, name, key, is_partition == "t", file, Owner(owner, schema))
         for oid, schema, name, key, is_partition, file, owner in rows(database, text)
     }
-    text = f"""SELECT c.oid, a.attname, a.attnum, a.xmin, {_COLUMN_TYPE}, a.attgenerated,
+    # In this engine, a new column can get the attnum of a dropped one, and ALTER COLUMN need not change xmin.
+    marks = "aurora_column_id(c.oid, a.attname), c.relfilenode" if is_this_engine(database) else "a.attnum, a.xmin"
+    text = f"""SELECT c.oid, a.attname, {marks}, {_COLUMN_TYPE}, a.attgenerated,
             pg_get_expr(d.adbin, d.adrelid), a.atthasmissing, (a.attmissingval::text::text[])[1]
         FROM {_COLUMNS} LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
             AND a.attgenerated IN ('s', 'v')
@@ -208,10 +210,6 @@ def _tables(database: Database) -> dict[str, Table]:
         definition = f"{kind} GENERATED ALWAYS AS ({expression}) {storage}" if storage else kind
         tables[oid].columns[name] = Column(int(number), definition, bool(storage), older if has_older == "t" else None)
         tables[oid].column_versions.append(version)
-    if is_this_engine(database):
-        # Its columns have no versions, so any new file may have other values.
-        for table in tables.values():
-            table.column_versions = [table.file]
     text = "SELECT conrelid, conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'p'"
     for oid, name, definition in rows(database, text):
         if oid in tables:

@@ -24,6 +24,10 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         "r" | "m" | "i" | "S" => Datum::Int(of.file_number().into()),
         _ => Datum::Null,
     })),
+    ("aurora_column_id(regclass, text) int4 stable", |env, a| of_relation(env, a, &|of| {
+        let column = of.as_table().and_then(|table| table.schema.columns().iter().find(|of| of.name == text(&a[1])));
+        column.map_or(Datum::Null, |of| Datum::Int(of.id.into()))
+    })),
     ("pg_filenode_relation(oid, oid) regclass stable", |env, a| {
         let found = env.directory()?.relations().find(|of| of.file_number() == oid(&a[1]) && matches!(of.letter(), "r" | "m" | "i" | "S")).map(|of| of.oid);
         match found.filter(|_| matches!(oid(&a[0]), 0 | DEFAULT_TABLESPACE)) {
