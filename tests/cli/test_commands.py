@@ -114,7 +114,7 @@ def test_a_cluster_that_one_process_has_for_itself_is_refused(cluster_dir, capsy
 
 def test_every_command_has_help_with_examples(capsys):
     names = commands()
-    assert len(names) == 24
+    assert len(names) == 25
     for name in names:
         with pytest.raises(SystemExit, match="0"):
             main([name, "--help"])

@@ -117,6 +117,6 @@ def retained_bytes(link: Database, slot: str) -> int | None:
     kept = "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn"
     if is_this_engine(link):
         # Its LSNs do not count bytes. A slot has the limit of its reader, who logs in as this connection has.
-        kept = "pg_size_bytes(current_setting('max_slot_wal_keep_size')) - safe_wal_size"
+        kept = "pg_size_bytes(current_setting('aurora_slot_keep_size')) - safe_wal_size"
     found = rows(link, f"SELECT {kept} FROM pg_replication_slots WHERE slot_name = {literal(slot)}")
     return max(0, int(found[0][0])) if found and found[0][0] else None
