@@ -83,3 +83,15 @@ def test_an_extension_belongs_to_one_database_and_one_owner():
                 owner.sql("SELECT unaccent('é')")
             owner.sql("CREATE EXTENSION unaccent")
             owner.sql("DROP EXTENSION unaccent")
+
+
+@pytest.mark.parametrize("name", ["ltree", "hstore", "citext", "vector"])
+def test_a_database_is_dropped_while_another_uses_the_same_extension(served, connection, name):
+    connection.execute("CREATE DATABASE other")
+    with served.connect("other") as other:
+        for each in (connection, other):
+            each.execute(f"CREATE EXTENSION {name}; CREATE DOMAIN d AS {name}; CREATE TABLE t (a {name}, b d)")
+    connection.execute("DROP DATABASE other WITH (FORCE)")
+    assert connection.execute("SELECT a, b FROM t").fetchall() == []
+    with pytest.raises(errors.DependentObjectsStillExist):
+        connection.execute(f"DROP EXTENSION {name}")

@@ -66,7 +66,9 @@ pub(super) fn dependents(directory: &Directory, extension: &Object) -> Vec<Item>
         .map(|(table, name)| Item::Member(table, name))
         .collect();
     items.extend(super::text_search::dependents(directory, extension));
-    let is_own = |ty: Type| ty.extension() == Some(extension.name.name.as_str());
+    // A type names its extension, and each database has an extension of that name for itself.
+    let is_here = extension.name.database == directory.database();
+    let is_own = |ty: Type| is_here && ty.extension() == Some(extension.name.name.as_str());
     items.extend(types_that(directory.own_objects(), &is_own, &|expr| {
         names_it(&expr.text)
     }));
