@@ -120,3 +120,17 @@ def test_a_role_cannot_hold_up_others_by_changing_its_password(shop):
         ann.execute("BEGIN; ALTER ROLE ann PASSWORD 'new'")
         admin.execute("SET lock_timeout = 1; CREATE ROLE other; ALTER ROLE admin PASSWORD 'new'")
         ann.execute("COMMIT")
+
+
+def test_maintenance_skips_the_tables_that_the_role_may_not_maintain(connection):
+    connection.execute("CREATE TABLE granted AS SELECT 1 AS n; CREATE TABLE other AS SELECT 1 AS n")
+    connection.execute("CREATE ROLE janitor; GRANT MAINTAIN ON granted TO janitor; SET ROLE janitor")
+    warnings = []
+    connection.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+    connection.execute("VACUUM other, granted")
+    connection.execute("ANALYZE other, granted")
+    assert warnings == [f'permission denied to {verb} "other", skipping it' for verb in ("vacuum", "analyze")]
+    connection.execute("RESET ROLE")
+    assert connection.execute("SELECT relname FROM pg_stat_user_tables WHERE analyze_count > 0").fetchall() == [
+        ("granted",)
+    ]

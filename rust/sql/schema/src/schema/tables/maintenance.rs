@@ -42,7 +42,7 @@ impl Ddl<'_> {
                 buffer_limit,
             } => {
                 buffer_limit.as_deref().map_or(Ok(()), check_buffer_limit)?;
-                let (tables, alone) = self.maintained_tables(tables)?;
+                let (tables, alone) = self.maintained_tables(tables, *vacuums)?;
                 for table in alone.iter().filter(|of| *vacuums && of.is_partitioned) {
                     let name = short_name(&table.name);
                     let message =
@@ -89,7 +89,11 @@ impl Ddl<'_> {
 
     /// A list of columns is validated, and all columns are analyzed. As in PostgreSQL, other relations are skipped.
     /// The tables that have ONLY come apart from the others.
-    fn maintained_tables(&self, named: &[MaintainedTable]) -> Result<(Tables, Tables)> {
+    fn maintained_tables(
+        &self,
+        named: &[MaintainedTable],
+        vacuums: bool,
+    ) -> Result<(Tables, Tables)> {
         let (directory, mut tables, mut alone) = (self.directory()?, Vec::new(), Vec::new());
         if named.is_empty() {
             tables = self.tables()?;
@@ -107,9 +111,21 @@ impl Ddl<'_> {
                 let columns =
                     Vec::from_iter(columns.iter().map(|name| Ident::with_quote('"', name)));
                 self.positions(&self.table(&table.name)?.columns, &columns)?;
-                self.require_vacuum(table)?;
-                let list = if *is_only { &mut alone } else { &mut tables };
-                list.push(table.clone());
+                match self.require_vacuum(table) {
+                    Ok(()) if *is_only => alone.push(table.clone()),
+                    Ok(()) => tables.push(table.clone()),
+                    Err(denied)
+                        if denied.state() == SqlState::INSUFFICIENT_PRIVILEGE
+                            && !self.settings.is_mysql() =>
+                    {
+                        let verb = if vacuums { "vacuum" } else { "analyze" };
+                        let name = short_name(&table.name);
+                        let message =
+                            format!("permission denied to {verb} \"{name}\", skipping it");
+                        self.settings.notify("WARNING", SqlState("01000"), message);
+                    }
+                    Err(error) => return Err(error),
+                }
             }
         }
         for list in [&mut tables, &mut alone] {
