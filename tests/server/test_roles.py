@@ -92,7 +92,7 @@ def test_psql_lists_roles_and_privileges(shop):
     shown = shop.run("psql", "-XAt", "-c", r"\du", "-c", r"\dp s.v", "-c", r"\dn+ s")
     assert shown.stderr == ""
     assert shown.stdout.splitlines() == [
-        "admin|Superuser, Create role, Create DB",
+        "admin|Superuser, Create role, Create DB, Replication",
         "ann|Create DB",
         "aurora_read_past|Cannot login",
         "odd one|",
