@@ -56,15 +56,6 @@ def test_rows_arrive_with_names_keys_and_both_images(logged):
     assert update.rows[0]["after_values"] == delete.rows[0]["values"] == row | {"m": "low"}
 
 
-def test_a_query_gives_a_plain_numeric_the_scale_that_the_log_declares(logged):
-    logged.db.sql("create table t (id int primary key, n numeric)")
-    logged.db.sql("insert into t values (1, -1.25), (2, 100)")
-    logged_values = [row["values"]["n"] for event in read_events(logged) for row in getattr(event, "rows", [])]
-    selected = [n for (n,) in run(logged, "select n from aurora.t order by id")]
-    assert selected == logged_values == [Decimal("-1.25"), 100]
-    assert {n.as_tuple().exponent for n in selected + logged_values} == {-30}
-
-
 def test_a_consumer_resumes_at_any_transaction_across_files_and_restarts(tmp_path):
     with au.open(tmp_path / "db") as db, serving(db) as server:
         db.enable_change_log()

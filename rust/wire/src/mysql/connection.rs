@@ -52,7 +52,6 @@ const PARAMETER: MySqlField = MySqlField {
     decimals: 0,
     is_unsigned: false,
     is_zero_filled: false,
-    has_fixed_scale: false,
     is_text: true,
     is_not_null: false,
 };

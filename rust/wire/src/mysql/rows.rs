@@ -87,18 +87,6 @@ impl RowFormat {
             Datum::Float4(_) | Datum::Float8(_) if field.decimals < MySqlField::FLOATING => {
                 out.put_lenenc_str(value.to_fixed_text(field.decimals).as_bytes());
             }
-            // A `numeric` without a precision has a scale of its own in each row.
-            Datum::Numeric(number)
-                if field.has_fixed_scale && number.scale() < u16::from(field.decimals) =>
-            {
-                let mut text = number.to_string();
-                if text.ends_with(|last: char| last.is_ascii_digit()) {
-                    let missing = u16::from(field.decimals) - number.scale();
-                    text.push_str(if number.scale() == 0 { "." } else { "" });
-                    text.push_str(&"0".repeat(missing.into()));
-                }
-                out.put_lenenc_str(text.as_bytes());
-            }
             _ => {
                 let text = match value {
                     Datum::Jsonb(json) => json.shown_by_mysql(),

@@ -120,8 +120,6 @@ pub struct MySqlField {
     pub is_unsigned: bool,
     /// Whether its text is filled up to `length` with zeros, as that of a `YEAR` column is.
     pub is_zero_filled: bool,
-    /// Whether each value has at least `decimals` digits after the point, as those of a `DECIMAL` column do.
-    pub has_fixed_scale: bool,
     /// Whether it has a character set other than `binary`.
     pub is_text: bool,
     /// The collation of its text.
@@ -251,8 +249,6 @@ impl OutputColumn {
             is_unsigned: shape.is_unsigned,
             is_zero_filled: (ty == FieldType::Year || shape.zero_fill > 0)
                 && shape.firmness == Firmness::Column,
-            has_fixed_scale: ty == FieldType::Decimal
-                && (self.origin.as_ref()).is_some_and(|of| of.declared.is_some()),
             is_text,
             // The catalog may have characters that its character set lacks.
             collation: if shape.text_collation == Collation::CATALOG || !is_string {
