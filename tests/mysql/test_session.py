@@ -369,6 +369,26 @@ def test_many_tables_are_locked_while_transactions_write_them_in_any_order(conne
         assert [writer.result() for writer in writers] == [None] * 6
 
 
+@pytest.mark.parametrize(
+    ("question", "answer"),
+    [("get_lock('n', 0), release_lock('n')", (1, 1)), ("is_free_lock('n')", (1,)), ("release_lock('n')", (None,))],
+)
+def test_asking_whether_a_named_lock_is_free_never_makes_it_busy(connect, question, answer):
+    asker, other, stop = connect(), connect(), threading.Event()
+
+    def keep_asking():
+        while not stop.is_set():
+            ask(asker, "do " + ", ".join(["is_free_lock('n')"] * 20))
+
+    with ThreadPoolExecutor() as pool:
+        asking = pool.submit(keep_asking)
+        try:
+            assert {row for _ in range(100) for row in ask(other, f"select {question}")} == {answer}
+        finally:
+            stop.set()
+        asking.result()
+
+
 @pytest.mark.parametrize("step", ["commit", "update t set v = 2 where id = 2", "create table u (a int)"])
 def test_the_global_read_lock_stops_an_open_transaction_and_does_not_wait_for_it(connect, step):
     holder, writer, other = connect(), connect(autocommit=False), connect(autocommit=False)

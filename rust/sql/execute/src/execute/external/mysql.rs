@@ -15,6 +15,8 @@ use crate::execute::host::Timed;
 
 /// What the names of the locks of `GET_LOCK` begin with in the engine.
 const LOCK_PREFIX: &str = "aurora.internal.user_lock.";
+/// Each of those locks has a gate. See [`behind_gate`].
+const GATE_PREFIX: &str = "aurora.internal.gate.";
 const LOCK_NAME_CHARS_MAX: usize = 64;
 
 #[rustfmt::skip]
@@ -49,7 +51,8 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         if is_left_out(env) {
             return Ok(Datum::Int(1));
         }
-        let is_taken = take_lock(env, name.clone(), seconds)?;
+        let is_taken = take_lock(env, name.clone(), seconds)?
+            || behind_gate(env, &name, || take_lock(env, name.clone(), 0.0))?;
         if is_taken {
             session(env, "GET_LOCK()")?.mysql.lock().note_lock(name);
         }
@@ -169,11 +172,27 @@ fn take_lock(env: &Env<'_, '_>, name: String, seconds: f64) -> Result<bool> {
     }
 }
 
-/// Only an attempt to take a lock reaches the other instances.
+/// Runs an attempt to take a lock while no [`is_free`] holds that lock. The attempt must not wait.
+fn behind_gate(
+    env: &Env<'_, '_>,
+    name: &str,
+    attempt: impl FnOnce() -> Result<bool>,
+) -> Result<bool> {
+    let gate = format!("{GATE_PREFIX}{name}");
+    take_lock(env, gate.clone(), -1.0)?;
+    let outcome = attempt();
+    let locks = &session(env, "GET_LOCK()")?.advisory_locks;
+    locks.lock().unlock(&gate, LockMode::Exclusive);
+    outcome
+}
+
+/// Only an attempt to take a lock reaches the other instances. The gate hides it from other sessions.
 fn is_free(env: &Env<'_, '_>, name: &str) -> Result<bool> {
     let locks = &session(env, "IS_FREE_LOCK()")?.advisory_locks;
-    let is_own = locks.lock().holds(name);
-    Ok(!is_own
-        && take_lock(env, name.to_owned(), 0.0)?
-        && locks.lock().unlock(name, LockMode::Exclusive))
+    if locks.lock().holds(name) {
+        return Ok(false);
+    }
+    behind_gate(env, name, || {
+        Ok(take_lock(env, name.to_owned(), 0.0)? && locks.lock().unlock(name, LockMode::Exclusive))
+    })
 }
