@@ -323,6 +323,8 @@ clients: postgres etcd promtool chromium $(VENV)/.mysqlclient ## Install the cli
 	@command -v javac >/dev/null || $(call APT_INSTALL,default-jdk-headless)
 	@test -f "$${JDBC_JAR:-/usr/share/java/postgresql.jar}" || $(call APT_INSTALL,libpostgresql-jdbc-java)
 	@command -v sysbench >/dev/null || $(call APT_INSTALL,sysbench)
+	@! test -d /usr/lib/postgresql || compgen -G '/usr/lib/postgresql/*/lib/wal2json.so' >/dev/null || \
+		$(call APT_INSTALL,postgresql-$$(ls /usr/lib/postgresql | sort -n | tail -1)-wal2json)
 	@if command -v micromamba >/dev/null || test -x "$(MYSQL_DIR)/bin/mysqld"; then $(MAKE) mysql; \
 		else echo "$(call NO_MICROMAMBA,MySQL 8,MYSQL_DIR). The tests that need it will be skipped." >&2; fi
 	@if command -v micromamba >/dev/null || test -x "$(PGVECTOR_DIR)/bin/initdb"; then $(MAKE) pgvector; \
