@@ -16,11 +16,14 @@
 //! | `dispatch` | which copy scans which pages, and which answers count |
 //! | `upload` | a blob on its way to a write quorum |
 //! | `questions` | whether the writer's epoch is the newest [18], and which commit belongs to a time or an LSN |
-//! | `catch_up` | which copies in the writer's process hear a summary, and from whom |
+//! | `conversation` | the messages that nodes in the writer's process have yet to get |
+//! | `lag` | which of their copies lack records, and from whom those hear |
+//! | `catch_up` | the turns in which those copies fetch records and pages |
 //! | `membership` | a change of the nodes of groups: moves, and a zone that leaves or rejoins the quorum |
 //! | `rebalance` | which of those changes comes next |
 //! | `switch` | moving an open volume to a new timeline, as in a backtrack [3] |
 //! | `tails` | what log-only copies may drop or skip |
+//! | `shrink` | which groups are checked for free extents, and which are released |
 //! | `servers` | where the nodes are, on servers or in this process: their reports, heartbeats, spares and recovery |
 //! | `rebuild` | putting empty nodes in the place of lost ones |
 
@@ -28,7 +31,9 @@
 
 pub mod catch_up;
 pub mod clean_shutdown;
+mod conversation;
 mod dispatch;
+mod lag;
 mod manifest_recovery;
 mod manifest_writer;
 mod membership;
@@ -39,12 +44,14 @@ mod rebalance;
 mod rebuild;
 mod roster;
 pub mod servers;
+mod shrink;
 mod switch;
 mod tails;
 #[cfg(test)]
 mod testing;
 mod upload;
 
+pub use conversation::{Conversation, Envelope, Undelivered};
 pub use dispatch::{Attempt, Dispatch, Pace, Task};
 pub use manifest_recovery::{Doubt, Rebuilt, plan_manifest, rebuild_manifest};
 pub use manifest_writer::{ManifestWriter, Register, Written};
@@ -55,6 +62,7 @@ pub use reads::{Next, Read, read_point};
 pub use rebalance::Rebalancer;
 pub use rebuild::{Rebuilder, change_nodes};
 pub use roster::{Roster, ends_of};
+pub use shrink::{Shrinker, Shrinking};
 pub use switch::{LocalVolume, Switch, Unreachable};
 pub use tails::{TailFacts, TailTrim, release_point};
 pub use upload::Upload;

@@ -25,6 +25,9 @@ const ASK_AGAIN: u64 = 5;
 const STUCK_MAX: u64 = 100;
 /// An obstacle counts as permanent after this many consecutive passes.
 const PASSES_MAX: u32 = 10;
+/// A node with a failing disk is given up only if at most this many others are unavailable. Beyond that, a corrupt copy
+/// is better than none.
+const OTHERS_UNAVAILABLE_MAX: usize = 1;
 
 /// The repairs of one incarnation of a node. No garbage collection may run during a step.
 #[derive(Debug, Default)]
@@ -113,6 +116,16 @@ pub enum Obstacle {
     Disk,
     /// A condition that passes without a rebuild, such as a full or busy disk.
     Transient,
+}
+
+/// What the writer does about a node in its process whose repairs keep failing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LastResort {
+    /// The node counts as lost.
+    Rebuild,
+    /// Only peers with all of the node's abandoned timelines may supply a layer, and none does. The others may once
+    /// [`Manifest::with_incomplete_node`] is stored for this incarnation.
+    GiveUpTimelines((NodeId, u64)),
 }
 
 /// The result of a round.
@@ -260,14 +273,34 @@ impl CorruptionRepair {
         self.pages.append(&mut self.reported);
     }
 
-    /// Whether the permitted peers keep failing. [`Manifest::with_incomplete_node`] permits the others too.
-    pub fn lacks_source(&self) -> bool {
+    /// Whether the permitted peers keep failing.
+    fn lacks_source(&self) -> bool {
         self.unserved_passes >= PASSES_MAX
     }
 
     /// Whether the node's disk keeps failing, so that the node should be rebuilt.
-    pub fn has_failing_disk(&self) -> bool {
+    fn has_failing_disk(&self) -> bool {
         self.failed_passes >= PASSES_MAX
+    }
+
+    /// Decides after a pass of the node `id`. `has_failed` says whether its last round met a failure that the node's link
+    /// does not explain. It can reach the `peers`.
+    pub fn last_resort(
+        &self,
+        (id, has_failed): (NodeId, bool),
+        manifest: &Manifest,
+        (peers, unavailable): (NodeSet, NodeSet),
+    ) -> Option<LastResort> {
+        let is_dispensable = unavailable.without(id).len() <= OTHERS_UNAVAILABLE_MAX;
+        if has_failed && self.has_failing_disk() && is_dispensable {
+            return Some(LastResort::Rebuild);
+        }
+        let known_as = |id: NodeId| Some((id, manifest.node(id)?.incarnation));
+        let own = known_as(id).filter(|_| self.lacks_source())?;
+        let mut peers = peers.iter().filter_map(known_as);
+        peers.find(|peer| !manifest.is_as_complete_as(*peer, own))?;
+        mark!("a corrupt node gives up its abandoned timelines", id);
+        Some(LastResort::GiveUpTimelines(own))
     }
 
     /// Takes steps until one needs a peer. The node must follow `manifest`, which says who holds the abandoned timelines.

@@ -17,15 +17,15 @@ use std::sync::Arc;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, ManifestError, NodeId, NodeSet, VolumeState};
 use aurora_store::{
-    CommitPoint, Disk, ForkTarget, KnownEnd, LogConfig, NodeConfig, NodeFile, NodeIdentity,
-    NodeStore, StoreError, WalLayout, WalLocation, WalSet, atomic_file, is_host_error,
-    write_sequentially,
+    CommitPoint, Disk, ForkTarget, KnownEnd, LogConfig, NodeFile, NodeIdentity, NodeStore,
+    StoreError, WalLayout, WalLocation, WalSet, atomic_file, write_sequentially,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::host::{Host, HostConfig};
 use crate::message::HostError;
 use crate::node::Node;
+use crate::node_files::{is_loss, node_config};
 use crate::schedule::FlushLimits;
 use crate::space::DiskUsage;
 use crate::suspicion::{DISCARDED_PREFIX, DISCARDING, discarded_in};
@@ -446,20 +446,7 @@ fn stored(identity: Identity) -> NodeIdentity {
     }
 }
 
-fn node_config(manifest: &Manifest) -> NodeConfig {
-    NodeConfig::new(manifest.page_bytes as usize, manifest.segment_pages)
-}
-
 fn io_error(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
     let path = path.to_path_buf();
     |source| StoreError::Io { path, source }
-}
-
-/// Whether an error means that the files are missing or corrupt.
-fn is_loss(error: &StoreError) -> bool {
-    match error {
-        StoreError::Io { source, .. } => !is_host_error(source),
-        StoreError::NewerFormat { .. } | StoreError::Full { .. } => false,
-        _ => true,
-    }
 }

@@ -27,6 +27,7 @@
 //! | `states` | writing the states of copies, in order |
 //! | `node` | one node: its page store, its copies and the epochs that bind it |
 //! | `replay` | restoring its copies after a restart |
+//! | `node_files` | opening and creating a node of an embedded cluster |
 //! | `suspicion` | whether it holds commits that a recovery has missed |
 //! | `host` | one WAL and the nodes that write to it; handles the messages |
 //! | `node_server` | a host that several threads may call at once |
@@ -48,6 +49,7 @@ mod directory;
 mod host;
 mod message;
 mod node;
+mod node_files;
 mod node_server;
 pub mod policy;
 mod refill_limit;
@@ -64,7 +66,7 @@ pub mod wire;
 
 pub use aurora_store::CommitPoint;
 pub use comparison::{ForEach, Mismatch, PartDigest, PartId};
-pub use corruption::{CorruptionRepair, Obstacle, RepairRound};
+pub use corruption::{CorruptionRepair, LastResort, Obstacle, RepairRound};
 pub use directory::{Directory, Found, Marks, Seed, Sizes, Unlock};
 pub use host::blobs::reference;
 pub use host::log::Group;
@@ -74,7 +76,8 @@ pub use message::{
     Blob, Caller, CommitQuery, FoundCommit, HostError, NoPage, Out, PageRequest, Pages, ReadPoint,
     Reply, Scanned, ToInstance, ToNode, referred_to,
 };
-pub use node::Node;
+pub use node::{Node, must_store_new_copy};
+pub use node_files::{NodeFiles, OpenNode, node_config};
 pub use node_server::NodeServer;
 pub use refill_limit::RefillLimit;
 pub use space::{DiskUsage, HistoryMeter};

@@ -277,17 +277,23 @@ impl Node {
         if !self.follows(manifest) || manifest.receiving().contains(self.id) {
             return false;
         }
-        let groups = (0..).map(PgId).zip(&manifest.pgs);
-        let elsewhere = groups.filter(|(_, membership)| !membership.holds(self.id));
-        let (held, absent): (Vec<PgId>, Vec<PgId>) = elsewhere
-            .map(|(pg, _)| pg)
-            .partition(|pg| self.copies.contains_key(pg));
-        // After a restart the store does not know which of its pages are garbage.
-        self.store.iter().for_each(|it| it.leave(absent.clone()));
+        let is_elsewhere =
+            |pg: &PgId| (manifest.membership(*pg)).is_some_and(|it| !it.holds(self.id));
+        let held = Vec::from_iter(self.copies.keys().copied().filter(is_elsewhere));
         for pg in &held {
             self.leave(*pg);
         }
+        self.note_absent_groups(manifest);
         !held.is_empty()
+    }
+
+    /// Tells the store which groups are on other nodes. After a restart it does not know that their pages are garbage.
+    pub fn note_absent_groups(&self, manifest: &Manifest) {
+        let groups = (0..).map(PgId).zip(&manifest.pgs);
+        let absent = groups.filter(|(pg, it)| !it.holds(self.id) && !self.copies.contains_key(pg));
+        if let Some(store) = &self.store {
+            store.leave(absent.map(|(pg, _)| pg));
+        }
     }
 
     pub(crate) fn blank(&self, pg: PgId) -> CopyState {
@@ -449,6 +455,15 @@ impl Node {
         let hints = self.copies.values().map(|copy| copy.state().vdl_hint);
         self.history.floor(hints.max().unwrap_or(Lsn::NONE))
     }
+}
+
+/// Whether a node that gets an empty copy from its own process must write its states before that copy counts:
+///
+/// - The node is new, so no WAL entry records the epoch that it has promised.
+/// - It still stores the state of an earlier copy of the group. After a crash, the empty one would look complete.
+pub fn must_store_new_copy(store: &NodeStore, pg: PgId) -> bool {
+    let stored = store.states();
+    stored.is_empty() || stored.iter().any(|state| state.pg == pg)
 }
 
 /// Makes the state of an empty copy, under the epochs that its node has promised and installed.

@@ -19,7 +19,6 @@ impl Node {
             let states = self.replay(&store, entries);
             self.copies = with_links(&store, states.into_values().collect())?;
         }
-        inject_bug!(PanicAtStart => assert!(self.promised <= 3, "a machine starts once more"));
         Ok(())
     }
 
@@ -33,12 +32,13 @@ impl Node {
             return Ok(());
         };
         self.install(0, &Arc::new(History::new(manifest.origin)));
-        let mut states = self.replay(&store, entries);
+        let mut states = self.replay(&store, since_creation(&store, entries));
         let groups = (0..).map(PgId).zip(&manifest.pgs);
         let own = groups.filter(|(_, membership)| membership.holds(self.id));
         // A group that has had no record began under what the node had promised and installed for the others.
         let own = own.map(|(pg, _)| states.remove(&pg).unwrap_or_else(|| self.blank(pg)));
         self.copies = with_links(&store, own.collect())?;
+        inject_bug!(PanicAtStart => assert!(self.promised <= 3, "a machine starts once more"));
         Ok(())
     }
 
@@ -82,6 +82,22 @@ impl Node {
         }
         states
     }
+}
+
+/// Returns the WAL entries that belong to the node's current incarnation. A shared WAL may still hold entries from
+/// before the node was rebuilt.
+///
+/// If a recovery created the node, replay starts at that recovery's fence entry, even if no entry announces the new
+/// incarnation. (A fence entry records the promise of a new epoch.) Replay must not start at any other fence: a node
+/// may have persisted that epoch while older records exist only in the WAL.
+fn since_creation<'e>(store: &NodeStore, entries: &'e [LogEntry]) -> &'e [LogEntry] {
+    let states = store.states();
+    let newest = states.iter().map(|it| (it.epoch, it.installed)).max();
+    let (node, (creation_epoch, 0)) = (store.identity().node, newest.unwrap_or_default()) else {
+        return entries;
+    };
+    let is_fence = |entry: &LogEntry| matches!(entry, LogEntry::Fence { nodes, epoch, .. } if *epoch == creation_epoch && nodes.contains(node));
+    &entries[entries.iter().position(is_fence).unwrap_or(0)..]
 }
 
 /// The part of a WAL that belongs to one incarnation of a node. Earlier records came with blobs that it does not have.
@@ -138,7 +154,56 @@ fn in_their_places(states: &[CopyState]) -> Vec<CopyState> {
 
 #[cfg(test)]
 mod tests {
+    use aurora_page::PageId;
+    use aurora_proto::NodeSet;
+    use aurora_store::{MemDisk, NodeIdentity, Ticket};
+
     use super::*;
+    use crate::message::ToNode;
+    use crate::node_files::{NodeFiles, node_config};
+    use crate::testing::{batch, manifest};
+
+    /// A rebuilt node must not replay its predecessor's WAL entries, because it lacks the blobs that they refer to.
+    #[test]
+    fn a_rebuilt_node_replays_nothing_from_before_its_fence() {
+        let (node, pg, mut manifest) = (NodeId(0), PgId(0), manifest().recovering());
+        manifest.epoch = 5;
+        let files = |incarnation| NodeFiles {
+            disk: Arc::new(MemDisk::new()),
+            dir: "node0".into(),
+            identity: NodeIdentity {
+                cluster: manifest.cluster,
+                node,
+                incarnation,
+            },
+            config: node_config(&manifest),
+        };
+        let record = |number: u64, epoch: u64| {
+            let ToNode::Batch(mut batch) = batch(number, PageId(number)) else {
+                unreachable!()
+            };
+            Arc::make_mut(&mut batch).epoch = epoch;
+            LogEntry::batch(batch, [Ticket { node, pg, number }])
+        };
+        let fence = |epoch| LogEntry::Fence {
+            nodes: NodeSet::one(node),
+            tickets: Default::default(),
+            epoch,
+            history: History::new(manifest.origin),
+        };
+        let entries = [record(1, 1), fence(3), record(2, 3), fence(5), record(4, 5)];
+        let restored = |mut node: Node| {
+            node.restore_memberships(&manifest, &entries).unwrap();
+            (node.scl(pg), node.copies[&pg].highest())
+        };
+        let (store, rebuilt) = files(2).recreate(&manifest).unwrap();
+        assert_eq!(restored(rebuilt), (Lsn::NONE, Lsn(4)));
+        let records = store.records(pg, Lsn::NONE, Lsn(3), 1 << 20);
+        assert!(records.unwrap().is_empty());
+        // A node that was never rebuilt replays the whole WAL.
+        let (_, first) = files(1).create(&manifest).unwrap();
+        assert_eq!(restored(first), (Lsn(2), Lsn(4)));
+    }
 
     #[test]
     fn each_incarnation_has_its_own_part_of_a_shared_wal() {

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use aurora_page::Lsn;
 use aurora_redo::History;
@@ -14,6 +15,10 @@ use crate::message::Blob;
 const REPORTED_DELTAS_MAX: u64 = 32;
 /// A load must leave this much free for the WAL and for flushes. A server whose WAL cannot grow stops answering.
 const RESERVED_BYTES: u64 = 32 << 20;
+/// The pause after an estimate of the share of history. It reads every layer, and flushes wait for it, so the pause is
+/// also at least so many times its duration.
+const ESTIMATE_PAUSE: Duration = Duration::from_secs(5);
+const ESTIMATE_PAUSE_FACTOR: u32 = 50;
 
 impl Blob {
     /// The bytes of its pages.
@@ -73,11 +78,28 @@ impl DiskUsage {
 pub struct HistoryMeter {
     /// The layers of the last estimate.
     measured: Option<Vec<u64>>,
+    /// When the next one is due.
+    due: Option<Duration>,
 }
 
 impl HistoryMeter {
-    /// A new estimate between 0 and 1. `None` if the layers are unchanged, or if it needs another call.
-    pub fn measure(&mut self, store: &NodeStore, history: Arc<History>, vdl: Lsn) -> Option<f64> {
+    /// A new estimate between 0 and 1, if one is due. `sample` chooses a full node's store, its timeline and the VDL.
+    pub fn estimate(
+        &mut self,
+        now: impl Fn() -> Duration,
+        sample: impl FnOnce() -> Option<(Arc<NodeStore>, Arc<History>, Lsn)>,
+    ) -> Option<f64> {
+        let begun = now();
+        if begun < *self.due.get_or_insert(begun + ESTIMATE_PAUSE) {
+            return None;
+        }
+        let share = sample().and_then(|(store, history, vdl)| self.measure(&store, history, vdl));
+        self.due = Some(begun + ESTIMATE_PAUSE.max((now() - begun) * ESTIMATE_PAUSE_FACTOR));
+        share
+    }
+
+    /// `None` if the layers are unchanged, or if it needs another call.
+    fn measure(&mut self, store: &NodeStore, history: Arc<History>, vdl: Lsn) -> Option<f64> {
         let layers = Some(store.layers().iter().map(|layer| layer.layer).collect());
         if self.measured == layers {
             return None;
@@ -92,7 +114,25 @@ impl HistoryMeter {
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+
     use super::*;
+
+    #[test]
+    fn a_slow_estimate_is_followed_by_a_longer_pause() {
+        let (mut meter, clock) = (HistoryMeter::default(), Cell::new(0));
+        let is_due = |(second, takes): (u64, u64)| {
+            clock.set(second);
+            let sample = || {
+                clock.set(second + takes);
+                None
+            };
+            meter.estimate(|| Duration::from_secs(clock.get()), sample);
+            clock.get() > second
+        };
+        let due = [(0, 1), (4, 1), (5, 2), (104, 1), (105, 1)].map(is_due);
+        assert_eq!(due, [false, false, true, false, true]);
+    }
 
     #[test]
     fn a_report_of_many_layers_is_short_and_keeps_their_bytes() {

@@ -624,6 +624,14 @@ fn copies_discard_unused_groups() {
     assert!(is_seen, "no page was found given up");
 }
 
+#[test]
+fn repairs_in_one_process_back_off_and_give_up_timelines() {
+    for name in ["failed_transfer.txt", "last_holder_is_corrupt.txt"] {
+        let mut runs = scripted(name, 0..SEEDS_MAX).map(run);
+        assert!(runs.any(|it| it.unreached_step.is_none()), "{name}");
+    }
+}
+
 /// The other tests show that runs of these kinds end well.
 #[test]
 fn a_second_peer_confirms_refills() {

@@ -17,14 +17,3 @@ pub fn check_access(disk: &dyn Disk, dir: &Path) -> Result<()> {
         _ => Ok(()),
     }
 }
-
-impl Error {
-    /// Whether this failure to open a node or a WAL means that its files are missing or corrupt.
-    pub fn is_loss(&self) -> bool {
-        match self {
-            Error::Io { source, .. } => !is_host_error(source),
-            Error::DiskFull { .. } | Error::NewerFormat { .. } | Error::Incomplete { .. } => false,
-            _ => true,
-        }
-    }
-}

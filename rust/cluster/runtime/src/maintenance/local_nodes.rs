@@ -13,7 +13,7 @@ use aurora_os::io::throttle::{Inflow, Pace};
 use aurora_proto::Volume;
 use aurora_store::{Load, NodeStore};
 
-use crate::maintenance::{Maintenance, RoundState, UPKEEP_EVERY};
+use crate::maintenance::{Maintenance, RoundState};
 use crate::repair::corruption::REPAIR_TIME_MAX;
 
 /// One second's budget is spent in this many slices, because nothing is flushed during a slice.
@@ -25,7 +25,6 @@ const TURN_BYTES_MAX: u64 = 4 << 20;
 pub(super) struct LocalState {
     schedule: Schedule,
     history: HistoryMeter,
-    history_measured: Instant,
     inflow: Inflow,
 }
 
@@ -34,7 +33,6 @@ impl LocalState {
         LocalState {
             schedule: Schedule::default(),
             history: HistoryMeter::default(),
-            history_measured: now,
             inflow: Inflow::new(now),
         }
     }
@@ -63,10 +61,8 @@ impl Maintenance {
     /// Repairs corruption, compacts and scrubs. `repaired` is what this round has spent on filling copies.
     pub(super) fn tend_local_nodes(&self, state: &mut RoundState, repaired: u64) {
         self.repair.repair_corruption(Some(REPAIR_TIME_MAX));
-        let local = &mut state.local;
-        if local.history_measured.elapsed() >= UPKEEP_EVERY && !state.is_backlogged {
-            local.history_measured = Instant::now();
-            self.measure_history(&mut local.history);
+        if !state.is_backlogged {
+            self.measure_history(&mut state.local.history);
         }
         let rate = self.storage.options.background_bytes_per_s;
         let budget = state.earned(rate);

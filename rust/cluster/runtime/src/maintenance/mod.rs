@@ -12,19 +12,19 @@ mod local_nodes;
 mod reclaim;
 mod repack;
 mod servers;
-pub(crate) mod shrink;
+mod shrink;
 mod slots;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
+use aurora_coordinator::Shrinker;
 use aurora_instance::instance::set::Instances;
 use aurora_node::policy::Budget;
 use aurora_os::error::Error;
 use aurora_os::io::throttle::Pace;
 use aurora_os::util::clock::{retention_clock_us, wall_us};
-use aurora_proto::NodeSet;
 use aurora_volume::storage::{Storage, TICK};
 use aurora_volume::volume::ClusterVolume;
 use parking_lot::Mutex;
@@ -34,7 +34,6 @@ use crate::faults::Faults;
 use crate::maintenance::gc_horizon::SpaceShortage;
 use crate::maintenance::local_nodes::LocalState;
 use crate::maintenance::servers::ServersState;
-use crate::maintenance::shrink::CheckedGroups;
 use crate::repair::Repair;
 use crate::timeline::Timeline;
 
@@ -88,10 +87,8 @@ struct RoundState {
     /// The time from the start of the previous round to the start of this one.
     last_round: Duration,
     repairs: Budget,
-    /// The nodes that were unavailable in the previous round.
-    unavailable: NodeSet,
     short: SpaceShortage,
-    checked_groups: CheckedGroups,
+    shrinker: Shrinker,
     local: LocalState,
     servers: ServersState,
 }
@@ -143,9 +140,8 @@ impl Maintenance {
             started: now,
             last_round: Duration::ZERO,
             repairs: Budget::default(),
-            unavailable: NodeSet::EMPTY,
             short: SpaceShortage::default(),
-            checked_groups: CheckedGroups::default(),
+            shrinker: Shrinker::default(),
             local: LocalState::new(now),
             servers: ServersState::default(),
         };
@@ -202,10 +198,8 @@ impl Maintenance {
         self.instances.warm_some();
         let has_quorum = !self.volume.lacks_quorum();
         self.watch_space(state, may_edit && has_quorum);
-        // After a copy has failed to answer, pause these checks, so that not every round waits for its timeout.
-        let unanswered = state.checked_groups.unanswered;
-        if may_edit && has_quorum && unanswered.is_none_or(|at| at.elapsed() >= UPKEEP_EVERY) {
-            storage.note_failure(self.release_groups(&mut state.checked_groups));
+        if may_edit && has_quorum {
+            storage.note_failure(self.release_groups(&mut state.shrinker));
         }
         match remote {
             Some(remote) => {
@@ -230,11 +224,6 @@ impl Maintenance {
     /// rate limit, and whether more records are on their way.
     fn fill_copies(&self, state: &mut RoundState, may_backfill: bool) -> (u64, bool) {
         let (repair, limit) = (&self.repair, self.storage.options.repair_bytes_per_s);
-        let unavailable = self.volume.unavailable_nodes();
-        if std::mem::replace(&mut state.unavailable, unavailable) != unavailable {
-            // The source of a failed repair may be back.
-            repair.catch_ups.end_back_offs();
-        }
         repair.fetch_missing_blobs();
         let (has_more, gossiped) = repair.gossip();
         self.storage.note_failure(gossiped);

@@ -20,13 +20,13 @@ const CLOSE_STEP_BYTES: u64 = 24 << 20;
 impl Maintenance {
     /// Estimates the share of bytes that only past versions need, with one node as the sample.
     pub(super) fn measure_history(&self, meter: &mut HistoryMeter) {
-        let mut full = self.storage.full().into_iter();
-        let Some(node) = full.find(|node| {
-            node.acknowledges() && node.reach.is_fault_free() && !node.groups().is_empty()
-        }) else {
-            return;
+        let sample = || {
+            let node = self.storage.full().into_iter().find(|node| {
+                node.acknowledges() && node.reach.is_fault_free() && !node.groups().is_empty()
+            })?;
+            Some((node.store.clone(), self.volume.history(), self.volume.vdl()))
         };
-        if let Some(share) = meter.measure(&node.store, self.volume.history(), self.volume.vdl()) {
+        if let Some(share) = meter.estimate(|| self.repair.began.elapsed(), sample) {
             *self.history_share.lock() = Some(share);
         }
     }

@@ -5,17 +5,17 @@
 //! that any complete peer may answer.
 
 use std::fmt::Display;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use aurora_node::{CorruptionRepair, Obstacle, ToNode};
+use aurora_coordinator::Conversation;
+use aurora_node::{CorruptionRepair, LastResort, Obstacle, ToNode};
 use aurora_os::error::{Error, Result};
 use aurora_proto::NodeId;
 use aurora_redo::BlobId;
 use aurora_store::{ImmutableFile, NodeStore, StoreError};
 use aurora_volume::link::blob_transfer::{BlobCopyError, copy_blob};
-use aurora_volume::link::local_network::{Conversation, LocalNetwork, Undelivered};
+use aurora_volume::link::local_network::{LocalNetwork, Undelivered};
 use aurora_volume::node::Node;
 
 use crate::repair::Repair;
@@ -23,9 +23,6 @@ use crate::repair::Repair;
 /// The time that one maintenance round spends on a node's corruption. Nothing is flushed meanwhile, and unflushed
 /// records slow the repair down.
 pub(crate) const REPAIR_TIME_MAX: Duration = Duration::from_millis(100);
-/// A node with a failing disk is marked as lost only if at most this many others are unavailable. Beyond that, a
-/// corrupt copy is better than none.
-const OTHERS_UNAVAILABLE_MAX: usize = 1;
 
 impl Repair {
     /// Repairs each node's corrupt parts. `limit` bounds the time spent on each node, but at least one repair step
@@ -95,23 +92,19 @@ impl Repair {
 
     /// After repeated failures, marks the node as lost if its disk is at fault, or allows more peers as sources.
     fn end_pass(&self, node: &Node, repair: &CorruptionRepair, last: Option<Error>) -> Result<()> {
-        let others = self.volume.unavailable_nodes().without(node.id());
-        let is_dispensable = node.reach.is_fault_free() && others.len() <= OTHERS_UNAVAILABLE_MAX;
-        if let Some(error) = last.filter(|_| repair.has_failing_disk() && is_dispensable) {
-            let why = format!("its corruption cannot be repaired: {error}");
-            self.volume.mark_lost(node, &why);
-        } else if repair.lacks_source() {
-            // A peer is eligible as a source only if it has every abandoned timeline that this node has, and no such
-            // peer can supply the layer. Record in the manifest that this node no longer has all records of those
-            // timelines, so that the other peers become eligible.
-            let identity = |node: &Node| (node.id(), node.info.incarnation);
-            let (manifest, own) = (self.storage.manifest(), identity(node));
-            let is_less_complete =
-                |peer: &Arc<Node>| !manifest.is_as_complete_as(identity(peer), own);
-            if self.storage.peers(node).iter().any(is_less_complete) {
-                self.storage
-                    .edit(|manifest| Ok(manifest.with_incomplete_node(own)))?;
+        let last = last.filter(|_| node.reach.is_fault_free());
+        let peers = self.storage.peers(node).iter().map(|it| it.id()).collect();
+        let (manifest, others) = (self.storage.manifest(), self.volume.unavailable_nodes());
+        let resort = repair.last_resort((node.id(), last.is_some()), &manifest, (peers, others));
+        match (resort, last) {
+            (Some(LastResort::Rebuild), Some(error)) => {
+                let why = format!("its corruption cannot be repaired: {error}");
+                self.volume.mark_lost(node, &why);
             }
+            (Some(LastResort::GiveUpTimelines(own)), _) => {
+                (self.storage).edit(|manifest| Ok(manifest.with_incomplete_node(own)))?;
+            }
+            _ => {}
         }
         Ok(())
     }

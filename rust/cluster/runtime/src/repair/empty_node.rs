@@ -4,14 +4,15 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use aurora_node::node_config;
 use aurora_os::error::{Error, Result};
-use aurora_proto::{Manifest, NodeInfo, VolumeState};
+use aurora_proto::{Manifest, NodeInfo};
 use aurora_store::{NodeIdentity, NodeStore};
 use aurora_volume::meta::mounts::Mount;
 use aurora_volume::meta::{layout, wal_layout};
 use aurora_volume::node::Node;
 use aurora_volume::storage::discarded;
-use aurora_volume::storage::site::{Site, node_config};
+use aurora_volume::storage::site::Site;
 
 use crate::repair::set_aside::set_aside;
 
@@ -38,8 +39,7 @@ pub(crate) fn is_rebuildable(
     is_mounted && !is_mixed_up
 }
 
-/// Creates an empty node in place of a lost one. During a recovery, the node promises the manifest's epoch but does not
-/// start to serve it. The recovery then fences it like any other node.
+/// Creates an empty node in place of a lost one, whose files are set aside.
 pub(crate) fn create_empty_node(site: &Site, manifest: &Manifest, info: &NodeInfo) -> Result<Node> {
     let dir = layout::node_dir(&site.dir, info);
     let io = |source| Error::io(&dir, source);
@@ -51,20 +51,12 @@ pub(crate) fn create_empty_node(site: &Site, manifest: &Manifest, info: &NodeInf
     }
     layout::make_dir(&*site.disk, &dir).map_err(io)?;
     let device = site.disk.device_of(&dir).map_err(io)?;
-    let create = || {
-        let node = site.create_node(manifest, info, device)?;
-        node.with_state(|state| {
-            if manifest.state != VolumeState::Recovering {
-                state.begin(manifest, Vec::new());
-            }
-            state.begin_empty(manifest)
-        })?;
-        Ok(node)
-    };
-    create().inspect_err(|_| {
+    let created = site.node_files(manifest, info).recreate(manifest);
+    if created.is_err() {
         // Removes the partial node, or the next attempt would set it aside as if it held data.
         let _ = layout::clear_node(&*site.disk, &dir);
-    })
+    }
+    Ok(Node::of(info.clone(), dir, device, created?))
 }
 
 /// If a node's disk has come back with records that a recovery discarded in its absence, saves them in a separate

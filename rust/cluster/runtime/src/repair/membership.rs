@@ -3,6 +3,7 @@
 use aurora_control::backfill::Holdings;
 use aurora_control::moves::Step;
 use aurora_coordinator::{Change, Groups};
+use aurora_node::must_store_new_copy;
 use aurora_os::error::{Error, Result};
 use aurora_proto::{Manifest, Membership, NodeId};
 use aurora_redo::PgId;
@@ -63,12 +64,7 @@ impl Groups for LockedCluster<'_> {
             return Ok(());
         };
         node.add_copy(pg);
-        let stored = node.store.states();
-        // Persist the node's state now if either of these holds:
-        // - The node is new, so no WAL entry records the epoch that it has promised.
-        // - The node still stores the state of an earlier copy of this group. After a crash, that state would make the
-        //   new, empty copy look complete.
-        if stored.is_empty() || stored.iter().any(|state| state.pg == pg) {
+        if must_store_new_copy(&node.store, pg) {
             self.repair.storage.write_states(&node)?;
         }
         Ok(())

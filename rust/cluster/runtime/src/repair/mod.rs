@@ -18,9 +18,11 @@ mod wal;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::time::Instant;
 
 use aurora_control::moves::Mover;
 use aurora_coordinator::Rebalancer;
+use aurora_coordinator::catch_up::CatchUps;
 use aurora_os::error::Result;
 use aurora_proto::Job;
 use aurora_volume::storage::Storage;
@@ -29,7 +31,6 @@ use parking_lot::Mutex;
 
 use crate::faults::Faults;
 use crate::repair::backfill::Backfills;
-use crate::repair::gossip::CatchUps;
 use crate::repair::hung_nodes::HungNodes;
 use crate::repair::node_rebuild::Rebuilds;
 use crate::repair::wal::WalFaults;
@@ -43,7 +44,10 @@ pub(crate) struct Repair {
     rebalancer: Mutex<Rebalancer>,
     /// Its plan after the last round, for the status, which must not wait for a write of the manifest.
     planned_moves: Mutex<Mover>,
+    /// Changed only under the maintenance lock.
     pub(crate) catch_ups: CatchUps,
+    /// The zero point of the times that the procedures get.
+    pub(crate) began: Instant,
     pub(crate) rebuilds: Rebuilds,
     pub(crate) backfills: Backfills,
     wal_faults: WalFaults,
@@ -59,7 +63,8 @@ impl Repair {
             volume: storage.volume.clone(),
             storage,
             faults,
-            catch_ups: CatchUps::new(&jobs),
+            catch_ups: CatchUps::new(jobs.iter().map(|job| (job.pg, job.to))),
+            began: Instant::now(),
             rebalancer: Mutex::default(),
             planned_moves: Mutex::default(),
             rebuilds: Rebuilds::default(),

@@ -107,7 +107,7 @@ impl Repair {
         let tails = next.tails();
         let mut next = wal_layout::with_node(next, &info, joins.as_deref());
         mounts::note(&mut next, &*site.disk, &site.dir, NodeSet::one(info.id));
-        let node = site.create_node(&next, &info, info.device)?;
+        let node = site.create_node(&next, &info)?;
         let is_new = joins.is_none();
         let device = match is_new {
             true => {
@@ -139,7 +139,6 @@ impl Repair {
             return Err(error.into());
         }
         let (id, path) = (info.id, info.path.clone());
-        node.with_state(|state| state.begin(&meta.manifest, Vec::new()));
         self.volume.set_tails(tails);
         if let Some(wal) = joins {
             device.add(id, &site.dir.join(wal));

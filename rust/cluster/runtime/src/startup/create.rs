@@ -36,9 +36,7 @@ pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened> {
     site.unlock(options, &manifest)?;
     let mut nodes = Vec::new();
     for info in &manifest.nodes {
-        let node = site.create_node(&manifest, info, info.device)?;
-        node.with_state(|state| state.begin(&manifest, Vec::new()));
-        nodes.push(Arc::new(node));
+        nodes.push(Arc::new(site.create_node(&manifest, info)?));
     }
     let devices = make_logs(&site, &manifest)?;
     let meta = begin(&site, &manifest)?;

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use aurora_coordinator::Send;
 use aurora_coordinator::servers::VolumeRecovery;
+use aurora_coordinator::{Conversation, Send};
 use aurora_node::{Caller, NodeServer, Out, Reply, ToInstance, ToNode};
 use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
 use aurora_proto::{Job, Manifest, NodeSet, Plan, Refuse};
 use aurora_store::{LogEntry, StoreError};
-use aurora_volume::link::local_network::{Conversation, LocalNetwork};
+use aurora_volume::link::local_network::LocalNetwork;
 use aurora_volume::node::Node;
 use aurora_volume::volume::log_device::Device;
 

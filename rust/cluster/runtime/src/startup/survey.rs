@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::error::{AtPath, Result};
 use aurora_os::io::access::check_access;
-use aurora_proto::{Copy, Manifest, NodeInfo, NodeSet, Plan, Recovery, RecoveryError};
-use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError};
-use aurora_volume::meta::layout;
+use aurora_proto::{Copy, Manifest, NodeSet, Plan, Recovery, RecoveryError};
 use aurora_volume::node::Node;
 use aurora_volume::storage::discarded;
-use aurora_volume::storage::site::{Site, identity, node_config};
+use aurora_volume::storage::site::Site;
 
 use crate::startup::loss::refused;
 use crate::startup::wals::{self, OpenWals};
@@ -22,8 +20,14 @@ pub(super) fn survey(
 ) -> Result<Vec<Arc<Node>>> {
     let mut nodes = Vec::new();
     for info in &manifest.nodes {
-        if let Some(entries) = wals::entries_of(logs, info.id) {
-            nodes.extend(open_node(site, manifest, info, entries)?.map(Arc::new));
+        let Some(entries) = wals::entries_of(logs, info.id) else {
+            continue;
+        };
+        let files = site.node_files(manifest, info);
+        check_access(&*site.disk, &files.dir)?;
+        if let Some(opened) = files.open(manifest, entries)? {
+            let device = site.disk.device_of(&files.dir).at_path(&files.dir)?;
+            nodes.push(Arc::new(Node::of(info.clone(), files.dir, device, opened)));
         }
     }
     Ok(nodes)
@@ -47,36 +51,6 @@ pub(super) fn review(
         }
     }
     Ok(usable)
-}
-
-/// Opens a node. `None` means that it is lost: its directory is missing, corrupt, or of another node or incarnation.
-fn open_node(
-    site: &Site,
-    manifest: &Manifest,
-    info: &NodeInfo,
-    entries: &[LogEntry],
-) -> Result<Option<Node>> {
-    let dir = layout::node_dir(&site.dir, info);
-    check_access(&*site.disk, &dir)?;
-    if unless_lost(NodeIdentity::read(&*site.disk, &dir))? != Some(identity(manifest, info)) {
-        return Ok(None);
-    }
-    let (disk, config) = (site.disk.clone(), node_config(manifest));
-    let opened = NodeStore::open(disk, &dir, manifest.cluster, info.id, config);
-    let Some(store) = unless_lost(opened)? else {
-        return Ok(None);
-    };
-    let device = site.disk.device_of(&dir).at_path(&dir)?;
-    let node = Node::new(info.clone(), dir, device, store);
-    Ok(unless_lost(node.restore(manifest, entries))?.map(|()| node))
-}
-
-/// Returns `None` if the error means that the node's data is lost.
-fn unless_lost<T>(read: Result<T, StoreError>) -> Result<Option<T>> {
-    match read.map_err(Error::from) {
-        Err(error) if error.is_loss() => Ok(None),
-        read => read.map(Some),
-    }
 }
 
 /// Returns the ids of those nodes that can acknowledge writes.

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_control::branch::{BranchPoint, Parent};
+use aurora_node::node_config;
 use aurora_os::error::{Error, Result};
 use aurora_os::io::parallel::parallel_outcomes;
 use aurora_os::util::random::random_u64;
@@ -20,7 +21,7 @@ use aurora_volume::meta::{layout, mounts, wal_layout};
 use aurora_volume::node::Node;
 use aurora_volume::options::OpenOptions;
 use aurora_volume::storage::nodes::CoveringSet;
-use aurora_volume::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
+use aurora_volume::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity};
 
 use crate::startup::clone_links::{self, CloneLinks};
 use crate::startup::create::{

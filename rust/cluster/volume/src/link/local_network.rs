@@ -7,7 +7,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use aurora_node::{Out, Reply, ToNode};
+use aurora_coordinator::{Conversation, Envelope};
+use aurora_node::ToNode;
 use aurora_os::error::{Error, Result};
 use aurora_os::io::parallel::parallel_map;
 use aurora_os::util::cpu_yield::yield_cpu;
@@ -30,59 +31,8 @@ pub struct LocalNetwork {
     epoch: u64,
 }
 
-/// A message, and all that follow from it. It may rest between two steps for any time, like a message in a network.
-#[derive(Default)]
-pub struct Conversation {
-    /// The last one is delivered first, so that one request is finished before the next begins.
-    undelivered: Vec<Envelope>,
-    /// The blobs that were copied or found intact.
-    verified: BTreeSet<BlobId>,
-    /// The answers for the writer.
-    pub replies: Vec<Reply>,
-    /// The bytes of the records, pages and blobs that were delivered.
-    pub bytes: u64,
-    /// The number of records that were delivered without pages.
-    pub records: u64,
-}
-
-struct Envelope {
-    from: NodeId,
-    to: NodeId,
-    message: ToNode,
-    /// The blobs that must be copied first, as far as they are known.
-    blobs: Vec<BlobId>,
-}
-
 /// Why a conversation has ended early.
-#[derive(Debug)]
-pub struct Undelivered {
-    /// The node that has failed.
-    pub node: NodeId,
-    /// Its failure.
-    pub error: Error,
-}
-
-impl Conversation {
-    /// Adds a message. `from` supplies the blobs that it refers to.
-    pub fn send(&mut self, from: NodeId, to: NodeId, message: ToNode) {
-        self.undelivered.push(Envelope {
-            from,
-            to,
-            message,
-            blobs: Vec::new(),
-        });
-    }
-
-    /// Drops the messages that were not delivered.
-    pub fn end(&mut self) {
-        self.undelivered.clear();
-    }
-
-    /// The message that the next step works on. `None` once the conversation has ended.
-    pub fn next_message(&self) -> Option<&ToNode> {
-        self.undelivered.last().map(|it| &it.message)
-    }
-}
+pub type Undelivered = aurora_coordinator::Undelivered<Error>;
 
 impl LocalNetwork {
     /// Connects these nodes, and tells them the manifest.
@@ -160,24 +110,11 @@ impl LocalNetwork {
             conversation.undelivered.push(envelope);
             return Ok(());
         }
-        let (records, exports) = envelope.message.data();
-        let weights = records.iter().map(|record| record.weight() as u64);
-        let bytes: u64 = weights.chain(exports.iter().map(|it| it.bytes())).sum();
-        let (records, mismatch) = match &envelope.message {
-            ToNode::Answer(..) => (records.len() as u64, None),
-            ToNode::Compared { mismatch, .. } => (0, *mismatch),
-            _ => (0, None),
+        let mismatch = match &envelope.message {
+            ToNode::Compared { mismatch, .. } => *mismatch,
+            _ => None,
         };
-        let outs = device.request(node, envelope.message);
-        for out in outs.map_err(failure_of(to))?.into_iter().rev() {
-            match out {
-                Out::Peer { to, message, .. } => conversation.send(node.id(), to, message),
-                Out::Reply(reply) => conversation.replies.push(reply),
-                _ => {}
-            }
-        }
-        conversation.bytes += bytes;
-        conversation.records += records;
+        conversation.deliver(envelope, |message| device.request(node, message))?;
         // A node reports a dispute only once.
         let dispute = mismatch.map(|it| Error::corrupt(format!("{it} between {to} and {from}")));
         dispute.map(failure_of(to)).map_or(Ok(()), Err)

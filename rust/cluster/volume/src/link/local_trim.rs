@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use aurora_coordinator::{Roster, TailFacts, TailTrim, release_point};
+use aurora_coordinator::{Conversation, Roster, TailFacts, TailTrim, release_point};
 use aurora_node::ToNode;
 use aurora_os::error::Result;
 use aurora_page::Lsn;
 use aurora_proto::{NodeSet, Volume};
 use parking_lot::Mutex;
 
-use crate::link::local_network::{Conversation, LocalNetwork};
+use crate::link::local_network::LocalNetwork;
 use crate::meta::manifest_store::Meta;
 use crate::node::Node;
 use crate::volume::ClusterVolume;

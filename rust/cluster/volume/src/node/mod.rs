@@ -2,7 +2,6 @@
 //! `Host` owns.
 
 pub mod condition;
-pub(crate) mod copy_replay;
 pub(crate) mod reach;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +9,7 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use aurora_node::{CorruptionRepair, FrozenNode, Host, Node as State};
+use aurora_node::{CorruptionRepair, FrozenNode, Host, Node as State, OpenNode};
 use aurora_os::sync::atomic::{AtomicBool, Ordering};
 use aurora_os::sync::{Instant, Mutex};
 use aurora_page::Lsn;
@@ -65,8 +64,14 @@ impl Node {
     /// Creates a node that has no copies and no epoch yet.
     pub fn new(info: NodeInfo, dir: PathBuf, device: u64, store: NodeStore) -> Node {
         let store = Arc::new(store);
+        let state = State::new(info.id, Some(store.clone()));
+        Node::of(info, dir, device, (store, state))
+    }
+
+    /// Takes a node that was opened or created.
+    pub fn of(info: NodeInfo, dir: PathBuf, device: u64, (store, state): OpenNode) -> Node {
         Node {
-            detached: Mutex::new(State::new(info.id, Some(store.clone()))),
+            detached: Mutex::new(state),
             host: OnceLock::new(),
             info,
             dir,

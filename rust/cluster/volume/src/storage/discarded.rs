@@ -9,7 +9,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_node::{DISCARDING, Node, SuspectedLoss, discarded_in};
+use aurora_node::{DISCARDING, Node, SuspectedLoss, discarded_in, node_config};
 use aurora_os::error::{Error, Result};
 use aurora_proto::{Cut, Manifest, MetaStore, NodeInfo, NodeSet, VolumeState};
 use aurora_store::{Disk, Fork, ForkTarget, NodeIdentity, NodeStore, fork_linked};
@@ -18,7 +18,7 @@ use crate::meta::manifest_store::{DirMetaStore, INHERITED_KEYS};
 use crate::meta::wal_layout::WalMode;
 use crate::meta::{layout, wal_layout};
 use crate::storage::Storage;
-use crate::storage::site::{identity, node_config};
+use crate::storage::site::identity;
 
 const REMEDY: &str = "a recovery has missed these records, and they may hold acknowledged commits; read them with \
                       au.open(folder, salvage=True, read_only=True) and any encryption_key of that time, and remove the folder to end this alarm";

@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aurora_backup::{Destination, LazyRestore, NodeDir};
+use aurora_node::{NodeFiles, node_config};
 use aurora_os::encryption::disk::EncryptedDisk;
 use aurora_os::encryption::wrapped_key;
 use aurora_os::error::Result;
 use aurora_os::io::aio::write_durable_batch;
 use aurora_os::io::dir_lock::DirectoryLock;
 use aurora_proto::{Manifest, NodeInfo};
-use aurora_store::{Disk, LogError, NodeConfig, NodeIdentity, NodeStore, WalLayout, WalSet};
+use aurora_store::{Disk, LogError, NodeIdentity, WalLayout, WalSet};
 
 use crate::meta::deferred_sync::DeferredSyncDisk;
 use crate::meta::layout;
@@ -117,12 +118,21 @@ impl Site {
         }
     }
 
-    /// Creates the files of an empty node, whose directory is on `device`.
-    pub fn create_node(&self, manifest: &Manifest, info: &NodeInfo, device: u64) -> Result<Node> {
-        let dir = layout::node_dir(&self.dir, info);
-        let (identity, config) = (identity(manifest, info), node_config(manifest));
-        let store = NodeStore::create(self.disk.clone(), &dir, identity, config)?;
-        Ok(Node::new(info.clone(), dir, device, store))
+    /// The directory of a node.
+    pub fn node_files(&self, manifest: &Manifest, info: &NodeInfo) -> NodeFiles {
+        NodeFiles {
+            disk: self.disk.clone(),
+            dir: layout::node_dir(&self.dir, info),
+            identity: identity(manifest, info),
+            config: node_config(manifest),
+        }
+    }
+
+    /// Creates a node that has no predecessor.
+    pub fn create_node(&self, manifest: &Manifest, info: &NodeInfo) -> Result<Node> {
+        let files = self.node_files(manifest, info);
+        let created = files.create(manifest)?;
+        Ok(Node::of(info.clone(), files.dir, info.device, created))
     }
 
     /// Makes the empty WALs of a device.
@@ -155,11 +165,6 @@ impl Site {
             nodes: manifest.nodes.iter().map(node).collect(),
         }
     }
-}
-
-/// Sizes and thresholds of every node of the volume.
-pub fn node_config(manifest: &Manifest) -> NodeConfig {
-    NodeConfig::new(manifest.page_bytes as usize, manifest.segment_pages)
 }
 
 /// The identity that is stored in a node's directory.

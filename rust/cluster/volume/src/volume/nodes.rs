@@ -327,12 +327,8 @@ impl ClusterVolume {
 
     /// Notifies each node's store of the groups that it does not hold. A store does not know this after an open.
     pub fn leave_groups(&self, manifest: &Manifest) {
-        let groups = || (0..).map(PgId).zip(&manifest.pgs);
         for node in self.nodes().iter().filter(|_| manifest.is_spread()) {
-            let id = node.id();
-            let elsewhere =
-                groups().filter(|(pg, membership)| !membership.holds(id) && !node.holds(*pg));
-            node.store.leave(elsewhere.map(|(pg, _)| pg));
+            node.with_state(|state| state.note_absent_groups(manifest));
         }
     }
 

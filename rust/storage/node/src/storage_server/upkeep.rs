@@ -24,10 +24,6 @@ const SLOW_EVERY: u64 = 10;
 const IDLE_TICK: Duration = TICK.saturating_mul(SLOW_EVERY as u32);
 /// The end of the WAL is recorded, and a node that could not be read is tried again, in one of so many rounds.
 const RARE_EVERY: u64 = 100;
-/// The pause after an estimate of the share of history. It reads every layer, and flushes wait for it, so the pause is
-/// also at least so many times its duration.
-const ESTIMATE_PAUSE: Duration = Duration::from_secs(5);
-const ESTIMATE_PAUSE_FACTOR: u32 = 50;
 /// In a round, compaction and garbage collection may each use one part in so many of a second's background I/O.
 const COMPACT_SHARE: u64 = 32;
 /// A higher limit on background I/O is spent in slices of this much, because a new epoch waits for the end of a slice.
@@ -47,7 +43,6 @@ pub struct Rounds {
     round: u64,
     /// When the last round began.
     started: Duration,
-    next_estimate: Duration,
 }
 
 impl Rounds {
@@ -59,11 +54,7 @@ impl Rounds {
     /// Begins the upkeep of a server, which must have no other.
     pub fn new(storage: &StorageServer) -> Rounds {
         let started = storage.env.now();
-        Rounds {
-            round: 0,
-            started,
-            next_estimate: started + ESTIMATE_PAUSE,
-        }
+        Rounds { round: 0, started }
     }
 
     /// Runs a round. `has_rested` says whether the pause before it was a [`Rounds::REST`].
@@ -99,12 +90,7 @@ impl Rounds {
                 if let Err(fault) = tend(storage, served, elapsed, is_slow).and_then(mark) {
                     served.server.fail(&mut served.server.host.lock(), fault);
                 }
-                let now = storage.env.now();
-                if now >= self.next_estimate {
-                    estimate_history(served);
-                    let took = storage.env.now() - now;
-                    self.next_estimate = now + ESTIMATE_PAUSE.max(took * ESTIMATE_PAUSE_FACTOR);
-                }
+                estimate_history(storage, served);
                 served.server.failure()
             }
         };
@@ -326,14 +312,13 @@ fn measure(storage: &StorageServer, served: &Served, store: &NodeStore) {
     (size.bytes, size.layers, size.disk) = (bytes, layers, Some(disk));
 }
 
-fn estimate_history(served: &Served) {
-    let (host, id) = (served.server.host.lock(), served.identity.node);
-    let node = host.nodes.get(&id).filter(|_| !host.tails.contains(id));
-    let present = node.and_then(|it| Some((it.store.clone()?, it.history.clone(), it.vdl_hint())));
-    drop(host);
-    if let Some((store, history, vdl)) = present
-        && let Some(share) = served.history.lock().measure(&store, history, vdl)
-    {
+fn estimate_history(storage: &StorageServer, served: &Served) {
+    let sample = || {
+        let (host, id) = (served.server.host.lock(), served.identity.node);
+        let node = host.nodes.get(&id).filter(|_| !host.tails.contains(id))?;
+        Some((node.store.clone()?, node.history.clone(), node.vdl_hint()))
+    };
+    if let Some(share) = served.history.lock().estimate(|| storage.env.now(), sample) {
         served.size.lock().history_share = Some(share);
     }
 }

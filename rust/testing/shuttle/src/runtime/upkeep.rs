@@ -98,7 +98,9 @@ impl Site {
                 1,
                 store.expect("a node"),
             );
-            found.restore(&manifest, &replay.entries).expect("copies");
+            found
+                .with_state(|it| it.restore_memberships(&manifest, &replay.entries))
+                .expect("copies");
             let scl = found.scl(PgId(0)).expect("a copy");
             assert!(
                 scl >= acked,

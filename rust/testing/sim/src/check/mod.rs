@@ -26,9 +26,6 @@ impl Simulation {
         }
         self.tick_loads();
         self.tick_clones();
-        if !self.config.servers {
-            self.leave_groups();
-        }
         self.tick_manifest_loss();
         self.send_server_queries();
         self.check_discarded();

@@ -25,13 +25,13 @@ impl Simulation {
         let incarnation = self.incarnations[&id] + 1;
         self.incarnations.insert(id, incarnation);
         self.machines[home].disk.cancel_misdirected_write();
-        if let Err(error) = self.machines[home].create_node(id, incarnation, Some(&latest)) {
-            return self.on_disk_failure(home, error);
-        }
         let info = NodeInfo {
             incarnation,
             ..node_info(&self.config, id)
         };
+        if let Err(error) = self.machines[home].create_node(&info, &latest) {
+            return self.on_disk_failure(home, error);
+        }
         if self.write_manifest(with_node(&latest, info)) {
             self.note(format_args!("{id} is added"));
             self.count(Occurrence::NodeAdded);
@@ -67,7 +67,7 @@ impl Simulation {
     }
 
     /// Writes the next manifest on behalf of the writer. Returns false if there is no writer or the CAS fails.
-    pub(super) fn write_manifest(&mut self, next: Manifest) -> bool {
+    pub(crate) fn write_manifest(&mut self, next: Manifest) -> bool {
         let writer = self.writer().and_then(|id| self.instances.get_mut(&id));
         let Some(writing) = writer.and_then(Instance::writing) else {
             return false;

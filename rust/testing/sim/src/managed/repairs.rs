@@ -1,5 +1,5 @@
-//! Passes the nodes' requests for pages through the product's [`RefillLimit`]. One limit serves the whole cluster, as
-//! an embedded cluster's budget does.
+//! Passes the nodes' requests for pages through the product's [`RefillLimit`], which serves the whole cluster. On a
+//! single machine no such request crosses the network.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -90,9 +90,11 @@ impl Simulation {
             return;
         }
         let mut answers = Vec::new();
-        self.deliver_to_node(source, from, request, |out| {
-            if let Out::Peer { message, .. } = out {
-                answers.push(message.clone());
+        self.deliver_to_node(source, from, request, |outs| {
+            for out in outs {
+                if let Out::Peer { message, .. } = out {
+                    answers.push(message.clone());
+                }
             }
         });
         for answer in answers {

@@ -230,7 +230,7 @@ impl<'a> Volume<'a> {
         meta.cas(0, &first).map_err(|error| error.to_string())?;
         let machine = |n: u16| {
             let (ids, salt) = (NodeSet::one(NodeId(n)), u64::from(n) + 1);
-            Machine::create(&config, ids, salt, &Contents::default())
+            Machine::create(&config, (ids, &first), salt, &Contents::default())
         };
         Ok(Volume {
             machines: (0..scale.nodes).map(machine).collect::<Result<_, _>>()?,

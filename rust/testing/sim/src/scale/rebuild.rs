@@ -160,7 +160,7 @@ impl Rebuilder for Volume<'_> {
 
     fn create(&mut self, Successor { node: info, .. }: &Successor) -> Result<(), String> {
         let machine = &mut self.machines[usize::from(info.id.0)];
-        machine.create_node(info.id, info.incarnation, Some(&self.meta.latest()))
+        machine.create_node(info, &self.meta.latest())
     }
 
     fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), String> {

@@ -143,7 +143,7 @@ impl Simulation {
 
     fn new(config: Config, trace: Trace) -> Result<Simulation, String> {
         let mut rng = Rng::new(config.seed);
-        let mut machines = Vec::new();
+        let (manifest, mut machines) = (first_manifest(&config), Vec::new());
         let mut home = BTreeMap::new();
         for index in 0..config.machines {
             let ids: NodeSet = (0..config.nodes)
@@ -151,10 +151,10 @@ impl Simulation {
                 .map(NodeId)
                 .collect();
             home.extend(ids.iter().map(|id| (id, index)));
-            machines.push(Machine::create(&config, ids, rng.bits(), trace.contents())?);
+            let (nodes, salt) = ((ids, &manifest), rng.bits());
+            machines.push(Machine::create(&config, nodes, salt, trace.contents())?);
         }
         let meta = SimMeta::new(trace.contents());
-        let manifest = first_manifest(&config);
         let tails = manifest.tails();
         machines
             .iter_mut()
@@ -410,6 +410,7 @@ impl Simulation {
             Phase::Writing(_) => {
                 self.continue_membership_change(id);
                 self.trim_tails(id, &mut sends);
+                self.release_groups(id);
                 self.write(id, &mut sends);
             }
             _ => step = self.recover(id),

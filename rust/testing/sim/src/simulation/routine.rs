@@ -157,7 +157,7 @@ impl Simulation {
         if !self.machines[machine].up {
             return;
         }
-        let (manifest, is_requested) = (self.meta.latest(), self.requests_flush());
+        let (manifest, is_requested) = (self.manifest_with_newcomers(), self.requests_flush());
         let before = self.machines[machine].disk.operations();
         let done = self.machines[machine].tend(&manifest, is_requested, self.data_loss_nodes);
         self.charge_disk_time(machine, before);
@@ -197,7 +197,8 @@ impl Simulation {
             return;
         }
         self.report.boots += 1;
-        match self.machines[machine].start() {
+        let manifest = self.manifest_with_newcomers();
+        match self.machines[machine].start(&manifest) {
             Ok(notes) => notes
                 .into_iter()
                 .for_each(|what| self.note(format_args!("m{machine} starts: {what}"))),

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use aurora_coordinator::Send;
+use aurora_coordinator::{Conversation, Send, Undelivered};
 use aurora_node::wire::Request;
 use aurora_node::{Caller, Out, Reply, ToInstance, ToNode};
 use aurora_proto::NodeId;
@@ -21,13 +21,13 @@ impl Simulation {
         self.instances[&id].caller()
     }
 
-    /// Lets a node handle a message now. `observe` sees what it puts out.
+    /// Lets a node handle a message now. `intercept` sees what it puts out, and may take some of that.
     pub(crate) fn deliver_to_node(
         &mut self,
         node: NodeId,
         from: Caller,
         message: ToNode,
-        observe: impl FnMut(&Out),
+        intercept: impl FnOnce(&mut Vec<Out>),
     ) {
         let machine = self.home[&node];
         if !self.machines[machine].up {
@@ -52,13 +52,43 @@ impl Simulation {
         let releases = matches!(message, ToNode::Release { .. })
             .then(|| used(self))
             .flatten();
-        let outs = self.machines[machine].handle(node, from, message);
-        outs.iter().for_each(observe);
+        let mut outs = self.machines[machine].handle(node, from, message);
+        intercept(&mut outs);
         self.report.released +=
             releases.map_or(0, |had| had.saturating_sub(used(self).unwrap_or(had)));
         let late_us = self.charge_disk_time(machine, before);
         self.route_late(machine, Some(node), outs, late_us);
         self.schedule_sync(machine);
+    }
+
+    /// Delivers the next message of a conversation by a call, as in an embedded cluster. Answers for the writer still
+    /// cross the network.
+    pub(crate) fn step_conversation(
+        &mut self,
+        conversation: &mut Conversation,
+    ) -> Result<(), Undelivered<String>> {
+        let Some(envelope) = conversation.undelivered.pop() else {
+            return Ok(());
+        };
+        let (node, from) = (envelope.to, self.caller(self.newest_instance()));
+        conversation.deliver(envelope, |message| {
+            if self.presence().unresponsive.contains(node) {
+                return Err(format!("{node} is unreachable"));
+            }
+            self.trace.sent_to_node(&message);
+            self.count_transfer(node, &message);
+            let mut outcome = Ok(Vec::new());
+            self.deliver_to_node(node, from, message, |outs| {
+                let next = outs.extract_if(.., |out| matches!(out, Out::Peer { .. }));
+                let next = next.collect();
+                let is_failure = |out: &&Out| {
+                    matches!(out, Out::Failed(_) | Out::Unreadable(_) | Out::Refused(_))
+                };
+                outcome =
+                    (outs.iter().find(is_failure)).map_or(Ok(next), |it| Err(format!("{it:?}")));
+            });
+            outcome
+        })
     }
 
     pub(crate) fn schedule_sync(&mut self, machine: usize) {

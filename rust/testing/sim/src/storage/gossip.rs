@@ -1,85 +1,124 @@
-//! Carries the summaries of nodes that are not storage servers. The product decides who hears one.
+//! Carries the gossip of nodes that are not storage servers. A single machine is the writer's process, whose
+//! [`CatchUps`](aurora_coordinator::catch_up::CatchUps) give the copies their turns. Several gossip as servers do.
 
-use std::collections::BTreeMap;
+use std::cell::{Cell, RefCell};
+use std::ops::Deref;
+use std::time::Duration;
 
-use aurora_coordinator::catch_up::{Lag, Source, find_lagging};
-use aurora_node::{Caller, Node, Out, ToNode};
-use aurora_proto::{NodeId, Summary};
-use aurora_redo::PgId;
+use aurora_coordinator::catch_up::{CopyId, LocalCopies, Presence};
+use aurora_coordinator::{Conversation, Undelivered};
+use aurora_node::{Caller, Node, Out, Rounds, ToNode};
+use aurora_page::Lsn;
+use aurora_proto::{NodeId, NodeSet, Summary, Writer};
 
 use crate::simulation::Simulation;
+use crate::writer::volume::SimVolume;
+
+/// The most that a delivery takes on the clock of the turns. Many rounds then end in the middle of a conversation.
+const STEP_US_MAX: u64 = 8_000;
 
 impl Simulation {
-    /// Runs a round of gossip. A single machine is the writer's process, and several gossip as servers do.
+    /// Runs a round of gossip.
     pub(crate) fn gossip(&mut self, machine: usize, from: Caller) {
-        let summaries = match self.machines.len() {
-            1 => self.summaries_for_lagging(),
-            _ => self.summaries_in_turn(machine),
-        };
-        for (to, summary) in summaries {
-            let (sender, message) = (Some(summary.node), ToNode::Summary(summary));
-            self.route(machine, sender, vec![Out::Peer { to, from, message }]);
+        if self.machines.len() == 1 {
+            return self.catch_up();
+        }
+        let manifest = self.meta.latest();
+        for id in self.machines[machine].ids {
+            let running = &mut self.machines[machine];
+            let round = (running.incarnation(id)).and_then(|_| running.gossip(id, &manifest));
+            if let Some((to, summaries)) = round {
+                let messages = summaries.into_iter().map(ToNode::Summary);
+                let outs = messages.map(|message| Out::Peer { to, from, message });
+                self.route(machine, Some(id), outs.collect());
+            }
         }
     }
 
-    fn summaries_in_turn(&mut self, machine: usize) -> Vec<(NodeId, Summary)> {
-        let (manifest, running) = (self.meta.latest(), &mut self.machines[machine]);
-        let rounds = running.ids.iter().filter_map(|id| {
-            running.incarnation(id)?;
-            running.gossip(id, &manifest)
-        });
-        let addressed = |(to, all): (NodeId, Vec<_>)| all.into_iter().map(move |it| (to, it));
-        rounds.flat_map(addressed).collect()
-    }
-
-    /// Each copy that lags hears from its next source.
-    fn summaries_for_lagging(&mut self) -> Vec<(NodeId, Summary)> {
-        let before = std::mem::take(&mut self.machines[0].summaries);
-        let (mut counts, mut summaries) = (BTreeMap::new(), Vec::new());
-        for (lag, sources) in self.lagging() {
-            let count = before.get(&lag.copy).copied().unwrap_or(0);
-            counts.insert(lag.copy, count + 1);
-            let source = sources.get(count % sources.len().max(1));
-            let summary = source.and_then(|peer| self.machines[0].summary(*peer, lag.copy.0));
-            summaries.extend(summary.map(|it| (lag.copy.1, lag.durable_part(it))));
+    fn catch_up(&mut self) {
+        let earned = 4 * self.config.repair_bytes.max(self.config.gossip_reply_bytes);
+        let Some(id) = self.writer() else { return };
+        let Some(writing) = self.writing_of(id) else {
+            return;
+        };
+        let (catch_ups, volume) = (writing.catch_ups.clone(), writing.volume.clone());
+        let (mut budget, now) = writing.repairs;
+        let copies = Copies(RefCell::new(self), &volume, Cell::new(now + Rounds::PAUSE));
+        let (_, gossiped) = catch_ups.gossip(&copies);
+        budget.grant(earned);
+        let (moved, hydrated) = catch_ups.hydrate(&copies, budget.left());
+        budget.spend(moved);
+        let now = copies.now();
+        if let Some(writing) = self.writing_of(id) {
+            writing.repairs = (budget, now);
         }
-        self.machines[0].summaries = counts;
-        summaries
+        if let Err(error) = hydrated.and(gossiped) {
+            self.note(format_args!("a copy cannot catch up: {error}"));
+        }
+    }
+}
+
+/// The nodes of the only machine, their writer, and the clock of their turns.
+struct Copies<'s>(RefCell<&'s mut Simulation>, &'s SimVolume, Cell<Duration>);
+
+impl LocalCopies for Copies<'_> {
+    type Error = String;
+
+    fn now(&self) -> Duration {
+        self.2.get()
     }
 
-    fn lagging(&self) -> Vec<(Lag, Vec<NodeId>)> {
-        let Some(writing) = self.writer().and_then(|id| self.instances[&id].written()) else {
-            return Vec::new();
-        };
-        let (writer, machine) = (writing.writer(), &self.machines[0]);
-        let holders = |pg: PgId| {
-            let ids = writer.recipients(pg);
-            let is_available = |it: &&Node| it.alive() && !self.net.is_cut(it.id);
-            let nodes = machine.nodes.values().filter(is_available);
-            Vec::from_iter(nodes.filter(|it| ids.contains(it.id)))
-        };
-        let (vdl, groups) = (writer.vdl(), (0..writer.pgs() as u32).map(PgId));
-        let pgcls = Vec::from_iter(groups.clone().map(|pg| writer.pgcl(pg)));
-        let last_durable = |pg| {
-            let named = |node: &Node| node.copies.get(&pg)?.last_upto(vdl);
-            (writer.last_upto(pg, vdl)).or_else(|| holders(pg).into_iter().find_map(named))
-        };
-        let scls = groups.flat_map(|pg| {
-            let nodes = holders(pg).into_iter();
-            nodes.map(move |node| ((pg, node.id), node.scl(pg)))
-        });
-        let with_sources = |lag: Lag| {
-            let (pg, id) = lag.copy;
-            let peers = holders(pg).into_iter().filter(|peer| peer.id != id);
-            let sources = peers.map(|peer| Source {
-                id: peer.id,
-                scl: peer.scl(pg),
-                is_tail: self.tails.contains(peer.id),
-                is_damaged: (peer.store.iter()).any(|it| !it.damage().is_empty()),
-            });
-            (lag, lag.order_sources(sources.collect()))
-        };
-        let lags = find_lagging((vdl, &pgcls), last_durable, scls, []);
-        lags.into_iter().map(with_sources).collect()
+    fn is_closed(&self) -> bool {
+        !self.0.borrow().machines[0].up
+    }
+
+    /// A node counts once it has installed the writer's epoch, which an embedded cluster's open waits for.
+    fn presence(&self) -> Presence {
+        let sim = self.0.borrow();
+        let (latest, ids) = (sim.meta.latest(), sim.machines[0].ids.iter());
+        let live = NodeSet::from_iter(ids.filter(|id| sim.present(*id, &latest).is_some()));
+        let readable = live.difference(sim.presence().unresponsive);
+        Presence {
+            live,
+            with_log: live,
+            readable,
+            available: readable,
+            tails: sim.tails,
+        }
+    }
+
+    fn points(&self) -> (Lsn, Lsn) {
+        (
+            self.writer().vdl(),
+            self.0.borrow().meta.latest().collection_floor,
+        )
+    }
+
+    fn writer(&self) -> impl Deref<Target = Writer> {
+        self.1.writer()
+    }
+
+    fn with_node<T>(&self, id: NodeId, work: impl FnOnce(&mut Node) -> T) -> Option<T> {
+        self.0.borrow_mut().machines[0].nodes.get_mut(&id).map(work)
+    }
+
+    fn summary(&self, (pg, id): CopyId) -> Option<Summary> {
+        self.0.borrow().machines[0].summary(id, pg)
+    }
+
+    fn step(&self, conversation: &mut Conversation) -> Result<(), Undelivered<String>> {
+        let mut sim = self.0.borrow_mut();
+        let took = Duration::from_micros(sim.work.below(STEP_US_MAX));
+        self.2.set(self.now() + took);
+        sim.step_conversation(conversation)
+    }
+
+    /// The writer's heartbeat asks the copies that seem to be behind.
+    fn acknowledge(&self, _: CopyId) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn failure(&self, id: NodeId, why: &str) -> String {
+        format!("{id}: {why}")
     }
 }

@@ -9,11 +9,10 @@ use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_coordinator::catch_up::CopyId;
 use aurora_node::schedule::Schedule;
-use aurora_node::{CorruptionRepair, Host, HostConfig, Node, NodeServer};
+use aurora_node::{CorruptionRepair, Host, HostConfig, NodeFiles, NodeServer};
 use aurora_page::Lsn;
-use aurora_proto::{ClusterId, Manifest, NodeId, NodeSet};
+use aurora_proto::{ClusterId, Manifest, NodeId, NodeInfo, NodeSet};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{
     Disk, LayerKind, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalSet,
@@ -38,8 +37,6 @@ pub struct Machine {
     /// The repairs of those nodes.
     pub(super) repairs: BTreeMap<NodeId, CorruptionRepair>,
     pub(super) schedule: Schedule,
-    /// How many summaries each lagging copy has heard, if this is the only machine.
-    pub(super) summaries: BTreeMap<CopyId, usize>,
     /// What runs in place of these on a storage server that is up.
     pub(super) process: Option<Process>,
     /// Which nodes it has, running or not.
@@ -88,10 +85,10 @@ impl DerefMut for Machine {
 }
 
 impl Machine {
-    /// Creates a machine with an empty WAL and empty nodes.
+    /// Creates a machine with an empty WAL, and with its nodes of the first manifest.
     pub fn create(
         config: &Config,
-        ids: NodeSet,
+        (ids, first): (NodeSet, &Manifest),
         salt: u64,
         contents: &Contents,
     ) -> Result<Machine, String> {
@@ -101,7 +98,6 @@ impl Machine {
             host: empty_host(config),
             repairs: BTreeMap::new(),
             schedule: Schedule::default(),
-            summaries: BTreeMap::new(),
             process: None,
             ids,
             up: true,
@@ -123,8 +119,9 @@ impl Machine {
             return machine.start_server().map(|_| machine);
         }
         machine.create_log()?;
-        for id in ids {
-            machine.create_node(id, 1, None)?;
+        for info in ids.iter().filter_map(|id| first.node(id)) {
+            let (_, node) = (machine.files_of(info).create(first)).map_err(|e| e.to_string())?;
+            machine.host.insert(node);
         }
         Ok(machine)
     }
@@ -159,11 +156,16 @@ impl Machine {
         Arc::new(self.disk.clone())
     }
 
-    fn node_config(&self) -> NodeConfig {
+    fn files_of(&self, info: &NodeInfo) -> NodeFiles {
         let mut config = NodeConfig::new(self.config.page_bytes, self.config.segment_pages);
         config.cache_bytes = 64 << 10;
         config.fan_in = 3;
-        config
+        NodeFiles {
+            disk: self.arc(),
+            dir: node_dir(info.id),
+            identity: node_identity(info.id, info.incarnation),
+            config,
+        }
     }
 
     fn create_log(&mut self) -> Result<(), String> {
@@ -177,16 +179,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Creates an empty node, and a new WAL if that was lost too.
-    ///
-    /// If a manifest is given, the node starts empty at that manifest's epoch. A marker in the WAL separates its
-    /// records from those of its previous incarnation.
-    pub fn create_node(
-        &mut self,
-        id: NodeId,
-        incarnation: u64,
-        joining: Option<&Manifest>,
-    ) -> Result<(), String> {
+    /// Clears a node's directory, and creates an empty node there. The WAL is created again if it was lost too.
+    pub fn create_node(&mut self, info: &NodeInfo, manifest: &Manifest) -> Result<(), String> {
         if self.log.is_none() {
             // Wipe the nodes first, so that a crash cannot leave them with a WAL that lacks their records.
             for lost in self.ids {
@@ -194,24 +188,22 @@ impl Machine {
             }
             self.create_log()?;
         }
-        let dir = node_dir(id);
+        let (id, incarnation, files) = (info.id, info.incarnation, self.files_of(info));
         self.wipe(id).map_err(|e| e.to_string())?;
         // Discard the old incarnation's acknowledgements first. They do not apply to the new incarnation, which may
         // exist even if its creation fails.
         self.forget(id);
-        if let Some(log) = self.log.as_ref().filter(|_| joining.is_some()) {
+        let created = match manifest.node(id) {
+            Some(_) => files.recreate(manifest),
+            None => files.create(manifest),
+        };
+        let (_, node) = created.map_err(|e| e.to_string())?;
+        if let Some(log) = &self.log {
             let entry = LogEntry::NewIncarnation {
                 node: id,
                 incarnation,
             };
             log.append(&[entry]).map_err(|e| e.to_string())?;
-        }
-        let identity = node_identity(id, incarnation);
-        let store = NodeStore::create(self.arc(), &dir, identity, self.node_config())
-            .map_err(|e| e.to_string())?;
-        let mut node = Node::new(id, Some(store.into()));
-        if let Some(manifest) = joining {
-            node.begin_empty(manifest).map_err(|e| e.to_string())?;
         }
         self.host.insert(node);
         self.repairs.remove(&id);
@@ -304,36 +296,28 @@ impl Machine {
         self.busy_until_us = 0;
     }
 
-    /// Restarts from the disk's contents. Returns lines for the trace.
-    pub fn start(&mut self) -> Result<Vec<String>, String> {
+    /// Restarts from the disk's contents. A storage server ignores the manifest. Returns lines for the trace.
+    pub fn start(&mut self, manifest: &Manifest) -> Result<Vec<String>, String> {
         self.up = true;
         self.boot += 1;
         if self.config.servers {
             return self.start_server();
         }
         let mut notes = Vec::new();
-        for id in self.ids {
-            let dir = node_dir(id);
-            let store = NodeStore::open(self.arc(), &dir, CLUSTER, id, self.node_config());
-            let store = store
-                .map_err(|e| notes.push(format!("{id} is lost: {e}")))
-                .ok();
-            self.nodes.insert(id, Node::new(id, store.map(Arc::new)));
-        }
         let Some(entries) = self.open_wals(&mut notes)? else {
             notes.push("the log is lost".to_owned());
-            self.nodes.values_mut().for_each(|node| node.store = None);
             return Ok(notes);
         };
-        for node in self.nodes.values_mut() {
-            // Treat a node as lost if it cannot restore the state of its copies from its files and the WAL, because it
-            // then does not know which records it has.
-            if let Err(error) = node.restore(&entries) {
-                notes.push(format!("{} is lost: {error}", node.id));
-                node.store = None;
-                node.copies.clear();
+        for info in self.ids.iter().filter_map(|id| manifest.node(id)) {
+            let opened = self.files_of(info).open(manifest, &entries);
+            match opened.map_err(|e| e.to_string())? {
+                Some((_, node)) => self.host.insert(node),
+                None => notes.push(format!("{} is lost", info.id)),
             }
         }
+        // A copy that has moved away owes nothing.
+        let is_held = |id, pg| manifest.membership(pg).is_some_and(|it| it.holds(id));
+        self.acked.retain(|(id, pg), _| is_held(*id, *pg));
         Ok(notes)
     }
 

@@ -1,68 +1,78 @@
-//! Drives the repair of the nodes whose data an injected fault has corrupted.
+//! Carries the repair of the nodes whose data an injected fault has corrupted.
 
 use std::cell::RefCell;
 
-use aurora_node::{Caller, Out};
-use aurora_proto::{MetaStore, NodeId};
+use aurora_coordinator::Conversation;
+use aurora_node::{Caller, LastResort, Obstacle, Out, ToNode};
+use aurora_proto::NodeId;
 
 use crate::simulation::Simulation;
-use crate::writer::instance::Instance;
+
+/// The requests that a node of the only machine may make in one round of upkeep.
+const CALLS_MAX: usize = 16;
 
 impl Simulation {
-    /// Runs one round of corruption repair on a node.
+    /// Runs a node's repair. On a single machine its requests are calls, whose outcome is known at once.
     pub(crate) fn repair_corruption(&mut self, id: NodeId, from: Caller) {
-        if !self.data_loss_nodes.contains(id) {
-            return;
+        for _ in 0..CALLS_MAX {
+            let Some(request) = self.run_repair_round(id) else {
+                return;
+            };
+            if self.machines.len() > 1 {
+                let send = request.map(|(to, message)| Out::Peer { to, from, message });
+                return self.route(self.home[&id], Some(id), Vec::from_iter(send));
+            }
+            let mut conversation = Conversation::default();
+            if let Some((peer, message)) = request {
+                conversation.send(id, peer, message);
+            }
+            while conversation.next_message().is_some() {
+                // A failure ends the conversation. That of the node's own disk ends the process too.
+                let _ = self.step_conversation(&mut conversation);
+            }
+            if let Some(repair) = self.machines[0].repairs.get_mut(&id) {
+                repair.on_delivered(Obstacle::Peers);
+            }
         }
+    }
+
+    /// `None` unless the repair then waits for a peer. It may have a request for one.
+    fn run_repair_round(&mut self, id: NodeId) -> Option<Option<(NodeId, ToNode)>> {
         let (home, manifest) = (self.home[&id], self.meta.latest());
         let machine = &mut self.machines[home];
-        let node = machine.alive(id).filter(|node| node.follows(&manifest));
-        let Some(store) = node.and_then(|node| node.store.clone()) else {
-            return;
-        };
+        let node = machine.alive(id).filter(|node| node.follows(&manifest))?;
+        let store = (node.store.clone()).filter(|_| self.data_loss_nodes.contains(id))?;
         let repair = machine.repairs.entry(id).or_default();
         let round = repair.round(&RefCell::new(&mut machine.host), &store, &manifest);
-        let has_failing_disk = repair.has_failing_disk();
-        if let Some(error) = round.failure.filter(|_| round.needs_restart) {
-            return self.on_disk_failure(home, error);
-        }
         for file in round.repaired {
             self.note(format_args!("{id} has repaired {file}"));
         }
-        if has_failing_disk {
-            self.note(format_args!(
-                "{id} is marked as lost: its corruption persists"
-            ));
-            self.lose(id);
-            if !self.config.kind.rebuilds_online() {
-                self.start_instance();
-            }
-            return;
+        if let Some(error) = round.failure.as_ref().filter(|_| round.needs_restart) {
+            self.on_disk_failure(home, error);
+            return None;
         }
-        if round.is_stuck {
-            self.mark_abandoned_incomplete(id);
-        }
-        let send = round
-            .send
-            .map(|(to, message)| Out::Peer { to, from, message });
-        self.route(home, Some(id), Vec::from_iter(send));
-    }
-
-    /// Records in the manifest that a node no longer has all of the abandoned timelines. The node may then be repaired
-    /// from any peer, even one that lacks those timelines, as in an embedded cluster.
-    fn mark_abandoned_incomplete(&mut self, id: NodeId) {
-        let latest = self.meta.latest();
-        let node_incarnation = (
-            id,
-            self.machines[self.home[&id]].incarnation(id).unwrap_or(0),
+        let (repair, absent) = (
+            &self.machines[home].repairs[&id],
+            self.presence().unresponsive,
         );
-        let next = latest.with_incomplete_node(node_incarnation);
-        if next.abandoned == latest.abandoned || self.meta.cas(latest.version, &next).is_err() {
-            return;
+        if repair.is_waiting() {
+            return Some(round.send);
         }
-        let writer = self.writer().and_then(|id| self.instances.get_mut(&id));
-        if let Some(writing) = writer.and_then(Instance::writing) {
-            writing.roster.manifest = next;
+        let peers = self.meta.nodes().difference(absent);
+        match repair.last_resort((id, round.failure.is_some()), &manifest, (peers, absent))? {
+            LastResort::Rebuild => {
+                self.note(format_args!(
+                    "{id} is marked as lost: its corruption persists"
+                ));
+                self.lose(id);
+                if !self.config.kind.rebuilds_online() {
+                    self.start_instance();
+                }
+            }
+            LastResort::GiveUpTimelines(own) => {
+                self.write_manifest(manifest.with_incomplete_node(own));
+            }
         }
+        None
     }
 }

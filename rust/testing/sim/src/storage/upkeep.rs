@@ -48,7 +48,9 @@ impl Machine {
                 wal.shrink().map_err(|error| error.to_string())?;
             }
         }
-        self.vacate(manifest)?;
+        for node in self.nodes.values_mut().filter(|_| manifest.is_spread()) {
+            node.leave_groups(manifest);
+        }
         let mut rng = Rng::new(self.config.seed ^ self.disk.operations());
         let turn_bytes = *rng.pick(&[1 << 10, 8 << 10, 32 << 10]);
         let compaction_bytes = turn_bytes * stores.len() as u64 * rng.between(1, 6);
@@ -77,24 +79,6 @@ impl Machine {
     fn stores(&self) -> Vec<Arc<NodeStore>> {
         let alive = self.nodes.values().filter(|node| node.alive());
         alive.filter_map(|node| node.store.clone()).collect()
-    }
-
-    /// Lets compaction free each group whose extent maps show no page in use. The first group holds the catalogue, and
-    /// page-level runs have no extent maps.
-    fn vacate(&self, manifest: &Manifest) -> Result<(), String> {
-        let has_maps = self.config.kind.workload().is_some();
-        for store in self.stores().iter().filter(|_| has_maps) {
-            let id = store.identity().node;
-            let Some(roots) = self.roots(id, manifest) else {
-                continue;
-            };
-            let mut groups = self.nodes[&id].copies.keys().filter(|pg| pg.0 > 0);
-            let vacated = groups.try_for_each(|pg| store.reclaim_if_unused(*pg, &roots).map(drop));
-            if let Some(error) = vacated.err().filter(|it| !it.other_copy_may_have_it()) {
-                return Err(error.to_string());
-            }
-        }
-        Ok(())
     }
 }
 

@@ -42,12 +42,13 @@ impl Simulation {
             return;
         };
         let (id, home) = (identity.node, self.home[&identity.node]);
-        if !self.machines[home].up || manifest.epoch != self.meta.epoch() {
+        let may = self.machines[home].up && manifest.epoch == self.meta.epoch();
+        let Some(info) = manifest.node(id).filter(|_| may) else {
             return;
-        }
+        };
         self.data_loss_nodes.insert(id);
         self.incarnations.insert(id, identity.incarnation);
-        let created = self.machines[home].create_node(id, identity.incarnation, Some(&manifest));
+        let created = self.machines[home].create_node(info, &manifest);
         created.unwrap_or_else(|error| self.on_disk_failure(home, error));
     }
 

@@ -1,11 +1,14 @@
 //! An instance: recovers the volume with the production [`VolumeRecovery`], then writes. It may die or be superseded at any
 //! step.
 
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aurora_coordinator::catch_up::CatchUps;
 use aurora_coordinator::servers::{self, Outbox, Refusal, VolumeRecovery};
-use aurora_coordinator::{ManifestWriter, Rebalancer, Roster, Send, TailTrim, Written};
+use aurora_coordinator::{ManifestWriter, Rebalancer, Roster, Send, Shrinker, TailTrim, Written};
+use aurora_node::policy::Budget;
 use aurora_node::{Caller, Reply, ToNode};
 use aurora_page::Lsn;
 use aurora_proto::{Ack, Manifest, NodeId, Plan, Writer, WriterStart};
@@ -51,6 +54,12 @@ pub struct Writing {
     pub tail_trim: TailTrim,
     /// The changes of membership.
     pub rebalancer: Rebalancer,
+    /// The groups that were checked for free extents.
+    pub shrinker: Shrinker,
+    /// The copies that catch up, if the nodes are in its process.
+    pub catch_ups: Rc<CatchUps>,
+    /// What those may still copy, and the time on their clock.
+    pub repairs: (Budget, Duration),
     /// The number of MTRs appended without an engine.
     pub appended: u64,
 }
@@ -237,6 +246,7 @@ impl Instance {
         }
         // The stored manifest names its author, and the nodes must get the same one.
         let mut writing = Writing::new(start, Manifest::clone(&meta.0.latest()));
+        writing.catch_ups = CatchUps::new(plan.open_jobs().map(|job| (job.pg, job.to))).into();
         if !self.watch.fleet.is_in_process {
             writing.roster = Roster::of_servers(writing.roster.manifest);
         }
@@ -281,6 +291,9 @@ impl Writing {
             roster: Roster::new(manifest),
             tail_trim: TailTrim::default(),
             rebalancer: Rebalancer::default(),
+            shrinker: Shrinker::default(),
+            catch_ups: Rc::default(),
+            repairs: Default::default(),
             appended: 0,
         }
     }

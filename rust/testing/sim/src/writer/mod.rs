@@ -11,4 +11,5 @@ pub mod random_mtrs;
 pub(crate) mod rebalance;
 pub(crate) mod rebuilds;
 pub(crate) mod servers;
+mod shrink;
 pub mod volume;

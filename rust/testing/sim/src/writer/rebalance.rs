@@ -1,10 +1,13 @@
 //! Gives a writer's [`Rebalancer`] its volume. In managed runs it decides on the changes of membership. In the others
 //! they are random, and need not make sense.
 
+use std::rc::Rc;
+
 use aurora_control::moves::{self, Step};
 use aurora_control::nodes::next_membership;
 use aurora_control::{Move, QuorumChange, next_quorum_change};
 use aurora_coordinator::{Change, Groups, Rebalancer};
+use aurora_node::{FrozenNode, must_store_new_copy};
 use aurora_proto::{Manifest, Membership, MetaStore, NodeId, NodeSet};
 use aurora_redo::PgId;
 
@@ -67,10 +70,17 @@ impl Groups for MembershipDriver<'_> {
     }
 
     fn create_copy(&mut self, pg: PgId, node: NodeId) -> Result<(), ()> {
-        // Drop any stale copy first. The node still has one if its machine was down when an earlier copy moved away.
+        // A late message, or a writer that died during a move, may have left a copy.
         self.sim.drop_copy(pg, node);
-        let machine = &mut self.sim.machines[self.sim.home[&node]];
-        machine.alive(node).ok_or(())?.copy(pg);
+        let home = self.sim.home[&node];
+        let target = self.sim.machines[home].alive(node).ok_or(())?;
+        target.copy(pg);
+        if (target.store.as_deref()).is_some_and(|it| must_store_new_copy(it, pg))
+            && let Some(Err(error)) = target.freeze().map(FrozenNode::write)
+        {
+            self.sim.on_disk_failure(home, error);
+            return Err(());
+        }
         self.newcomers.push((pg, node));
         Ok(())
     }
@@ -322,22 +332,16 @@ impl Simulation {
         Some(Change::Moves(vec![step]))
     }
 
-    /// Drops copies from nodes that are not in their group. Such a copy remains if its machine missed the
-    /// removal, or if the writer did not finish it. Production does this cleanup when it opens a cluster.
-    pub(crate) fn leave_groups(&mut self) {
-        if !self.config.regroup {
-            return;
-        }
+    /// The manifest, as if the moves that the writer is beginning were in it. Unlike the nodes of one process, a machine
+    /// may restart while its writer goes on and counts on its new copies.
+    pub(crate) fn manifest_with_newcomers(&self) -> Rc<Manifest> {
         let writing = self.writer().and_then(|id| self.instances[&id].written());
-        let coming = writing.and_then(|it| Some(it.rebalancer.running()?.newcomers()));
-        let coming = coming.unwrap_or_default();
-        let all: NodeSet = self.home.keys().copied().collect();
-        for (pg, membership) in (0..).map(PgId).zip(self.meta.latest().pgs.clone()) {
-            let elsewhere = all.difference(membership.nodes()).iter();
-            for node in elsewhere.filter(|id| !coming.contains(&(pg, *id))) {
-                self.drop_copy(pg, node);
-            }
+        let change = writing.and_then(|it| it.rebalancer.running());
+        let (steps, mut manifest) = (change.map_or(&[][..], Change::steps), self.meta.latest());
+        for step in steps.iter().filter(|step| step.is_begin) {
+            Rc::make_mut(&mut manifest).pgs[step.pg.0 as usize] = step.next.clone();
         }
+        manifest
     }
 
     fn drop_copy(&mut self, pg: PgId, node: NodeId) {
@@ -345,6 +349,7 @@ impl Simulation {
         if machine.up && machine.leave(node, pg) {
             if let Some(writing) = self.writer().and_then(|id| self.writing_of(id)) {
                 writing.roster.drop_copy(pg, node);
+                writing.catch_ups.forget(|of, on| (of, on) == (pg, node));
             }
             self.note(format_args!("{node} drops {pg}"));
         }

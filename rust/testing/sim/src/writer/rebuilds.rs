@@ -117,6 +117,9 @@ impl Rebuilder for Rebuilding<'_> {
     fn join(&mut self, info: NodeInfo) {
         let (sim, writer) = (&mut *self.sim, self.writer);
         sim.note(format_args!("{writer} rebuilds {}", info.id));
+        if let Some(writing) = sim.writing_of(writer) {
+            writing.catch_ups.forget(|_, node| node == info.id);
+        }
         sim.repeat_old_acks(info.id, None);
         sim.watch_rebuilt(writer, &info);
     }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use aurora_coordinator::Conversation;
 use aurora_node::ToNode;
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
 use aurora_redo::{BlobId, Op, PgId, Record};
 use aurora_store::Export;
-use aurora_volume::link::local_network::Conversation;
 use aurora_volume::node::Node;
 use bytes::Bytes;
 

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use aurora_coordinator::Conversation;
 use aurora_node::ToNode;
 use aurora_page::Lsn;
 use aurora_proto::{Answer, Job, Volume};
 use aurora_redo::{PgBatch, PgId};
-use aurora_volume::link::local_network::Conversation;
 use aurora_volume::node::Node;
 
 use crate::cluster::Parts;
