@@ -35,7 +35,9 @@ pub struct Presence {
     pub with_log: NodeSet,
     /// Those that can be read.
     pub readable: NodeSet,
-    /// Those of the readable ones that take part in commits.
+    /// Those that take part in commits, even if their reads are paused.
+    pub acknowledging: NodeSet,
+    /// Those that take part in commits and can be read.
     pub available: NodeSet,
     /// The log-only nodes.
     pub tails: NodeSet,
@@ -83,8 +85,8 @@ pub struct CatchUps {
     running: Mutex<Vec<CatchUp>>,
     /// Those that the status shows: they need pages, a recovery has left them, or one turn was not enough. A leaf lock.
     pending: Mutex<BTreeSet<CopyId>>,
-    /// The nodes that were available in the previous round.
-    available: Mutex<NodeSet>,
+    /// The nodes that took part in commits in the previous round.
+    acknowledging: Mutex<NodeSet>,
 }
 
 #[derive(Debug, Default)]
@@ -146,7 +148,8 @@ impl CatchUps {
         self.pending.lock().len()
     }
 
-    /// The group of each, in their order.
+    /// The group of each, in their order. Only for tests.
+    #[doc(hidden)]
     pub fn groups(&self) -> Vec<PgId> {
         self.running.lock().iter().map(|it| it.lag.copy.0).collect()
     }
@@ -178,7 +181,8 @@ impl CatchUps {
     /// Returns whether more records are on their way, and the last failure.
     pub fn gossip<C: LocalCopies>(&self, copies: &C) -> (bool, Result<(), C::Error>) {
         let nodes = copies.presence();
-        if std::mem::replace(&mut *self.available.lock(), nodes.available) != nodes.available {
+        let before = std::mem::replace(&mut *self.acknowledging.lock(), nodes.acknowledging);
+        if before != nodes.acknowledging {
             // The source of a failed repair may be back.
             self.end_back_offs();
         }

@@ -94,6 +94,7 @@ impl LocalCopies for Copies<'_> {
             live: those(|node| !node.is_lost()),
             with_log: those(Node::has_log),
             readable: those(Node::is_readable),
+            acknowledging: those(Node::acknowledges),
             available: those(|node| node.acknowledges() && node.is_readable()),
             tails: self.0.volume.tails(),
         }

@@ -82,6 +82,7 @@ impl LocalCopies for Copies<'_> {
             live,
             with_log: live,
             readable,
+            acknowledging: readable,
             available: readable,
             tails: sim.tails,
         }
