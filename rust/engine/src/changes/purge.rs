@@ -4,7 +4,7 @@ use aurora_proto::Volume;
 
 use crate::changes::format::EntryHeader;
 use crate::changes::read::entry_from;
-use crate::changes::slots::holds;
+use crate::changes::slots::{LogHold, holds};
 use crate::changes::tables::{RETENTION, first_from, key_of, last_id, setting, visit_from};
 use crate::engine::Engine;
 use crate::engine::claims::MtrConcurrency;
@@ -21,8 +21,8 @@ const CHUNKS_MAX: usize = 256;
 #[derive(Clone, Copy, Debug)]
 pub enum PurgeBefore<'a> {
     /// Entries whose retention period has expired at this time, in microseconds, and that no replication slot needs.
-    /// The slots with these names do not count.
-    RetentionAt(i64, &'a [String]),
+    /// These slots do not count, unless they have changed since they were read.
+    RetentionAt(i64, &'a [LogHold]),
     /// Entries before this log position.
     Position(u64),
 }
@@ -50,7 +50,7 @@ impl<V: Volume> Engine<V> {
             let (view, mut position) = (self.view(edit.at), position);
             if let (PurgeBefore::RetentionAt(_, released), Some(slots)) = (before, &log.slots) {
                 let held = holds(&view, slots)?.into_iter();
-                let held = held.filter(|hold| !released.contains(&hold.name));
+                let held = held.filter(|hold| !released.contains(hold));
                 position = held.fold(position, |least, hold| least.min(hold.position + 1));
             }
             let (table, keys) = match old_entries(&view, &log.entries, position, time_us)? {

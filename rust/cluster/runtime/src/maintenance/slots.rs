@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use aurora_engine::LogHold;
 use aurora_os::error::Result;
 use aurora_os::util::clock::wall_us;
 
@@ -16,8 +17,8 @@ const SMALL_BYTES: u64 = 64 << 20;
 pub(super) type Reported = BTreeMap<String, &'static str>;
 
 impl Maintenance {
-    /// The names of the slots that keep nothing: those of another cluster, the lost ones, and those beyond their limit.
-    pub(super) fn released_slots(&self) -> Result<Vec<String>> {
+    /// The slots that keep nothing: those of another cluster, the lost ones, and those beyond their limit.
+    pub(super) fn released_slots(&self) -> Result<Vec<LogHold>> {
         let should_abort = || self.must_not_commit();
         let holds = (self.instances).run(&should_abort, |engine| engine.log_holds(wall_us()))?;
         if holds.is_empty() {
@@ -31,7 +32,7 @@ impl Maintenance {
                 engine.log_bytes_after(hold.position)
             })?;
             let Some(kept) = kept.filter(|_| hold.cluster == cluster) else {
-                released.push(hold.name);
+                released.push(hold);
                 continue;
             };
             let mut limit = hold.limit_bytes;
@@ -40,7 +41,7 @@ impl Maintenance {
                 limit = limit.min(*free.get_or_insert_with(measure) / FREE_DIVISOR);
             }
             let (event, outlook) = if kept > limit {
-                released.push(hold.name.clone());
+                released.push(hold.clone());
                 (
                     "slot over its limit",
                     "it is invalidated as soon as the log's retention allows",
