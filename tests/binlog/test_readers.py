@@ -220,6 +220,18 @@ def test_mysqlbinlog_decodes_the_rows(logged):
         assert part in done.stdout
 
 
+def test_a_large_commit_beside_a_slot_leaves_no_gap_in_the_gtids(logged):
+    logged.db.sql("select pg_create_logical_replication_slot('feed', 'pgoutput')")
+    fill(logged.db, [-1, 0])
+    start, first = log_end(logged)[2], logged.db.change_log().position
+    logged.db.sql("insert into t select generate_series(1, 5000)")
+    gtids = [event.gtid for event in read_events(logged, auto_position=start) if isinstance(event, GtidEvent)]
+    assert gtids == [f"{start[:36]}:{first + step}" for step in (1, 2, 3)]
+    rest = read_events(logged, auto_position=f"{start[:36]}:1-{first + 1}")
+    assert [event.gtid for event in rest if isinstance(event, GtidEvent)] == gtids[1:]
+    assert len(inserted(rest)) == 5000
+
+
 def test_a_gtid_set_that_skips_a_commit_is_refused(logged):
     fill(logged.db, [1, 2, 3])
     server, last = log_end(logged)[2][:36], logged.db.change_log().position

@@ -54,7 +54,8 @@ class Stream(contextlib.AbstractContextManager):
         return self.cursor.fetchone() if self.cursor.description else None
 
     def start(self, slot: str = "feed", lsn: int = 0) -> "Stream":
-        self.cursor.start_replication(slot, start_lsn=lsn, decode=True, options=TERSE)
+        # Its periodic reports would confirm the LSN of a keepalive.
+        self.cursor.start_replication(slot, start_lsn=lsn, decode=True, options=TERSE, status_interval=3600)
         return self
 
     def read(self) -> tuple[int, str]:
@@ -71,6 +72,11 @@ class Stream(contextlib.AbstractContextManager):
 
     def confirm(self, lsn: int) -> None:
         self.cursor.send_feedback(flush_lsn=lsn, force=True)
+
+    def confirm_durably(self, lsn: int, connection: psycopg.Connection) -> None:
+        """Waits until the slot has the LSN. Closing with unread messages is a reset, which may lose a report."""
+        self.confirm(lsn)
+        eventually(lambda: slot_column(connection, "confirmed_flush_lsn - '0/0'") == lsn)
 
 
 class ServerProcess(contextlib.AbstractContextManager):
@@ -141,16 +147,16 @@ class Subscriber:
 
     def crash(self) -> None:
         """Kills one of its processes. It then ends all others, and recovers from its log."""
+        before = self._checkpointer()
         with self.server.connect() as connection:
             os.kill(connection.info.backend_pid, signal.SIGKILL)
-        started = "SELECT backend_start FROM pg_stat_activity WHERE backend_type = 'checkpointer'"
-        eventually(lambda: self.server.is_ready() and self._answers(started), every_s=0.05)
+        eventually(lambda: self._checkpointer() not in ([], before), every_s=0.05)
 
-    def _answers(self, query: str) -> bool:
+    def _checkpointer(self) -> list[tuple]:
         try:
-            return bool(self.run(f"SELECT pg_sleep(0.3), ({query})"))
+            return self.run("SELECT backend_start FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
         except psycopg.OperationalError:
-            return False
+            return []
 
     def rows(self, query: str) -> list[tuple]:
         with self.server.connect() as connection:

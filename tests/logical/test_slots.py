@@ -46,57 +46,6 @@ def await_idle(served: Running) -> None:
         eventually(lambda: not slot_column(sql, "active"))
 
 
-REWRITE = "ALTER TABLE r ALTER n TYPE bigint USING n * 2"
-
-
-@pytest.mark.parametrize(
-    ("statements", "ids"),
-    [
-        (REWRITE, None),
-        ("ALTER TABLE r ALTER n TYPE int USING n * 2", None),
-        (f"{REWRITE}; ALTER TABLE r ADD x float8 DEFAULT random(); CREATE INDEX ON r (n)", None),
-        (f"{REWRITE}; ALTER TABLE r RENAME TO s; ALTER TABLE s ADD x serial", None),
-        (f"{REWRITE}; SAVEPOINT a; ALTER TABLE r ADD x serial; ROLLBACK TO a", None),
-        (f"INSERT INTO r VALUES (2, 2); {REWRITE}", [1, 2]),
-        (f"{REWRITE}; INSERT INTO r VALUES (2, 2)", [1, 2]),
-        (f"{REWRITE}; INSERT INTO r VALUES (2, 2); ALTER TABLE r ADD x serial", [1, 2]),
-        (f"{REWRITE}; ALTER TABLE r RENAME TO s; INSERT INTO s VALUES (2, 2); ALTER TABLE s RENAME TO r", [1, 2]),
-        (f"{REWRITE}; ALTER TABLE r ADD x int; UPDATE r SET x = 1", [1]),
-        (f"{REWRITE}; DELETE FROM r", []),
-        (f"DELETE FROM r; {REWRITE}", []),
-        (f"TRUNCATE r; {REWRITE}", []),
-        (f"{REWRITE}; TRUNCATE r", []),
-    ],
-)
-def test_a_rewrite_in_a_block_is_sent_only_with_changes_of_its_rows(
-    sql: psycopg.Connection, statements: str, ids: list[int] | None
-) -> None:
-    sql.execute("CREATE TABLE r (id int PRIMARY KEY, n int); INSERT INTO r VALUES (1, 1)")
-    changes(sql)
-    sql.execute(f"BEGIN; {statements}; INSERT INTO t VALUES (7); COMMIT")
-    lines = changes(sql)
-    lines.remove(inserted(7))
-    expected = [] if ids is None else ["TRUNCATE: (no-flags)", *(f"INSERT: id[integer]:{number}" for number in ids)]
-    assert [line.removeprefix("table public.r: ").partition(" n[")[0] for line in lines] == expected
-
-
-@pytest.mark.parametrize(("more", "count"), [("", 0), ("UPDATE r SET n = 0 WHERE id = 9", 5001)])
-def test_a_rewrite_of_a_large_table_is_sent_only_with_changes_of_its_rows(
-    sql: psycopg.Connection, more: str, count: int
-) -> None:
-    sql.execute("CREATE TABLE r (id int PRIMARY KEY, n int); INSERT INTO r SELECT n, n FROM generate_series(1, 5000) n")
-    sql.execute("SELECT pg_replication_slot_advance('feed', pg_current_wal_lsn())")
-    sql.execute(f"BEGIN; {REWRITE}; {more}; COMMIT")
-    assert len(changes(sql)) == count
-
-
-def test_a_lone_statement_sends_the_rows_that_it_changes_beside_a_rewrite(sql: psycopg.Connection) -> None:
-    sql.execute("CREATE TABLE r (id int PRIMARY KEY, n int); INSERT INTO r VALUES (1, 1)")
-    changes(sql)
-    sql.execute(f"DO $$ BEGIN INSERT INTO r VALUES (2, 2); {REWRITE}; END $$")
-    assert "table public.r: INSERT: id[integer]:2 n[bigint]:4" in changes(sql)
-
-
 def test_peek_get_advance_and_copy(sql: psycopg.Connection) -> None:
     ends = []
     for number in range(4):
@@ -125,7 +74,7 @@ def test_a_stream_resumes_after_what_was_confirmed_or_is_asked_for(served: Runni
         with pytest.raises(psycopg.errors.ObjectInUse, match="is active for PID"):
             changes(sql)
         assert slot_column(sql, "active_pid") == stream.connection.get_backend_pid()
-        stream.confirm(first)
+        stream.confirm_durably(first, sql)
     for lsn, expected in [(0, 1), (second, 2), (0, 1)]:
         await_idle(served)
         with Stream(served.url()) as stream:
@@ -146,8 +95,7 @@ def test_each_change_of_a_large_commit_has_its_own_lsn(served: Running, sql: psy
     with Stream(served.url()) as stream:
         stream.start().commit()
         stream.commit()
-        stream.confirm(lsns[4000])
-        eventually(lambda: slot_column(sql, "confirmed_flush_lsn - '0/0'") == lsns[4000])
+        stream.confirm_durably(lsns[4000], sql)
     await_idle(served)
     assert len(changes(sql)) == 10_001
 
@@ -282,7 +230,7 @@ def test_a_slot_shows_only_the_tables_of_its_database(served: Running, sql: psyc
     with served.connect("other") as other, served.connect("renamed") as renamed:
         other.execute("CREATE TABLE t (id int); INSERT INTO t VALUES (3)")
         renamed.execute("INSERT INTO t VALUES (4)")
-        assert changes(renamed, "theirs")[1:] == [inserted(2), inserted(4)]
+        assert changes(renamed, "theirs")[::2] == [inserted(2), inserted(4)]
     sql.execute("DROP DATABASE renamed WITH (FORCE)")
     assert sql.execute("SELECT slot_name FROM pg_replication_slots").fetchall() == [("feed",)]
 
@@ -299,22 +247,6 @@ def test_a_consumer_that_is_behind_gets_the_publications_of_that_time(sql: psyco
     query = f"SELECT data FROM pg_logical_slot_get_binary_changes('binary', NULL, 1, {options})"
     got = [[data[-1:] for (data,) in sql.execute(query) if data[:1] == b"I"] for _ in range(3)]
     assert got == [[b"1"], [b"3"], []]
-
-
-@pytest.mark.parametrize(
-    ("publish", "expected"),
-    [("insert, update, delete", b"DUI"), ("insert, update", b"UU"), ("update", b"UU"), ("insert", b"")],
-)
-def test_an_update_is_split_only_if_both_parts_are_published(
-    sql: psycopg.Connection, publish: str, expected: bytes
-) -> None:
-    sql.execute("CREATE TABLE u (id int PRIMARY KEY, code int UNIQUE); INSERT INTO u VALUES (1, 1), (2, 2)")
-    sql.execute(f"CREATE PUBLICATION p FOR TABLE u WITH (publish = '{publish}')")
-    create_slot(sql, "binary", "pgoutput")
-    sql.execute("UPDATE u SET code = 3 WHERE id = 2; UPDATE u SET code = 2 WHERE id = 1")
-    options = "'proto_version', '1', 'publication_names', 'p'"
-    query = f"SELECT data FROM pg_logical_slot_get_binary_changes('binary', NULL, NULL, {options})"
-    assert bytes(data[0] for (data,) in sql.execute(query) if data[0] in b"IUD") == expected
 
 
 def test_a_backtrack_ends_only_the_slots_whose_consumers_are_past_it(served: Running) -> None:
@@ -413,9 +345,8 @@ def test_a_slot_survives_a_failover(served: Running, force: bool) -> None:
     served.db.add_replica()
     served.db.sql("INSERT INTO t VALUES (1)")
     with Stream(served.url()) as stream:
-        stream.confirm(stream.start().commit()[0])
         with served.connect() as sql:
-            eventually(lambda: slot_column(sql, "confirmed_flush_lsn = pg_current_wal_lsn()"))
+            stream.confirm_durably(stream.start().commit()[0], sql)
         served.db.failover(force=force)
         served.db.sql("INSERT INTO t VALUES (2)")
     await_idle(served)
@@ -432,9 +363,9 @@ def test_the_members_of_a_cluster_share_their_slots(tmp_path: Path, is_distribut
             au.open(**where, shared=True) as member,
             with_slot(member) as served,
         ):
-            with Stream(served.url()) as stream:
+            with Stream(served.url()) as stream, served.connect() as sql:
                 owner.sql("INSERT INTO t VALUES (1)")
-                stream.confirm(stream.start().commit()[0])
+                stream.confirm_durably(stream.start().commit()[0], sql)
                 with pytest.raises(au.SqlError, match="is active for PID"):
                     owner.sql("SELECT pg_drop_replication_slot('feed')")
             await_idle(served)

@@ -31,6 +31,7 @@
 //! | guest | The sequencer's state for one follower: its locks and read points. |
 //! | feed | The stream of commits from the sequencer to its followers. |
 //! | change log | An optional log of row and schema changes, separate from redo. It covers the *replicated* tables. |
+//! | journal | A transaction's changes in their order, which the change log keeps while there are replication slots. |
 //! | applier | A transaction that replays the change log of another cluster. |
 //! | attachment | Change-log data stored outside a commit's entry: table definitions, or the rows of a bulk load. |
 //! | scratch table | A hidden table in which a schema change builds a new tree before it commits. |
@@ -147,8 +148,10 @@ pub use catalog::reclaim::SweepProgress;
 pub use catalog::spec::TableSpec;
 pub use catalog::temporary::TemporaryLease;
 pub use changes::format::{
-    EntryHeader, LogEntry, LogEvent, Malformed, RowImages, decode_definitions, decode_row_changes,
+    EntryHeader, LogEntry, LogEvent, LogJournal, LogStep, Malformed, RowImages, decode_definitions,
+    decode_row_changes,
 };
+pub use changes::journal::{JOURNAL_LOCK, Order};
 pub use changes::purge::PurgeBefore;
 pub use changes::read::{LogBounds, LogReply, LogRequest};
 pub use changes::slots::{CHANGES_PER_POSITION, LOG_SLOTS, LogHold, slot_schema};

@@ -69,6 +69,12 @@ pub(crate) fn is_replicated(name: &str) -> bool {
         && temporary_owner(name).is_none()
 }
 
+/// Whether a transaction's journal has the changes of this table.
+#[inline]
+pub(crate) fn is_journaled(name: &str) -> bool {
+    is_listed(name) && temporary_owner(name).is_none()
+}
+
 /// Validates the name of a table that is created outside a transaction. No reserved prefix is allowed.
 pub fn check_new_name(name: &str) -> Result<(), EngineError> {
     check_among(name, &[])

@@ -7,6 +7,7 @@ use aurora_page::{ObjectId, PageKind, put_length_prefixed, put_varint};
 use aurora_proto::Volume;
 
 use crate::changes::format::{EntryHeader, encode_definition, put_schema_change, tag};
+use crate::changes::journal::Order;
 use crate::changes::slots::{CHANGES_PER_POSITION, LOG_SLOTS};
 use crate::changes::tables::{LOG_ATTACHMENTS, LOG_ENTRIES, READ_ONLY, last_id};
 use crate::engine::Engine;
@@ -108,6 +109,7 @@ impl Edit<'_> {
             return Ok(None);
         };
         Ok(Some(Arc::new(LogTables {
+            is_ordered: Order::of(&entries).is_some(),
             entries,
             attachments,
             slots: self.table_if_any(LOG_SLOTS)?,
@@ -172,7 +174,8 @@ impl Edit<'_> {
             return self.append(&log, &LogHead::default(), nothing).map(Some);
         }
         let has_loads = effects.spooled.iter().any(|of| of.attachment.is_some());
-        (has_others || has_loads || !effects.rows.is_empty())
+        let has_steps = effects.journal.as_ref().is_some_and(|of| of.count > 0);
+        (has_others || has_loads || has_steps || !effects.rows.is_empty())
             .then(|| self.append(&log, head, (&effects, &schema, &counters_and_tokens)))
             .transpose()
     }
@@ -252,11 +255,14 @@ impl Edit<'_> {
         // cannot find its own position here [22].
         let highest = (head.last + 1).max(self.time_us.max(0) as u64);
         let attached_bytes: u64 = effects.spooled.iter().map(|of| of.bytes).sum();
-        // A consumer may get an update as two changes, and no change in an attachment has fewer than two bytes.
-        let changes_max = 2 * effects.row_count + attached_bytes / 2;
-        let position = match (head.is_continued, &log.slots) {
-            (true, None) => head.last + 1,
-            (true, Some(_)) => highest.min(head.last + 1 + changes_max / CHANGES_PER_POSITION),
+        let changes_max = match &effects.journal {
+            Some(journal) => journal.count,
+            // A consumer may get an update as two changes, and no change in an attachment has fewer than two bytes.
+            None => 2 * effects.row_count + attached_bytes / 2,
+        };
+        let position = match (head.is_continued, log.is_ordered) {
+            (true, false) => head.last + 1,
+            (true, true) => highest.min(head.last + 1 + changes_max / CHANGES_PER_POSITION),
             (false, _) => highest,
         };
         let loads = || {
@@ -264,10 +270,16 @@ impl Edit<'_> {
             spooled.filter_map(|of| Some((&of.table, of.attachment?)))
         };
         let tables = (loads().map(|(table, _)| table)).chain(effects.rows.iter().map(|(of, _)| of));
+        let (mut tables, mut journal_indexes) = (Vec::from_iter(tables), Vec::new());
+        for table in effects.journal.iter().flat_map(|journal| &journal.tables) {
+            let known = tables.iter().position(|of| Arc::ptr_eq(of, table));
+            journal_indexes.push(known.unwrap_or(tables.len()));
+            tables.extend(known.is_none().then_some(table));
+        }
         let mut entry = Vec::with_capacity(effects.row_bytes as usize + 128);
         entry.resize(EntryHeader::BYTES, 0);
-        put_varint(&mut entry, (loads().count() + effects.rows.len()) as u64);
-        let definitions = self.refer_to_definitions(log, (head, position), tables, &mut entry)?;
+        put_varint(&mut entry, tables.len() as u64);
+        let definitions = self.refer_to_definitions(log, (head, position), &tables, &mut entry)?;
         entry.extend_from_slice(schema);
         let mut indexes = 0..;
         for ((_, attachment), index) in loads().zip(&mut indexes) {
@@ -282,6 +294,12 @@ impl Edit<'_> {
             put_length_prefixed(&mut entry, rows);
         }
         entry.extend_from_slice(counters_and_tokens);
+        if let Some(journal) = &effects.journal {
+            if let Some(attachment) = journal.attachment {
+                self.put_chunks(&log.attachments, (attachment, 0), &position.to_le_bytes())?;
+            }
+            journal.put(&mut entry, &journal_indexes, &effects.rows);
+        }
         let header = EntryHeader {
             length: entry.len() as u64,
             previous: head.last,
@@ -298,32 +316,35 @@ impl Edit<'_> {
 
     /// Appends to `entry` the location (attachment id and index) of each table's definition. Definitions that are not
     /// in the log yet go into a new attachment, and their locations are returned.
-    fn refer_to_definitions<'t>(
+    fn refer_to_definitions(
         &mut self,
         log: &LogTables,
         (head, position): (&LogHead, u64),
-        tables: impl Iterator<Item = &'t Arc<Table>>,
+        tables: &[&Arc<Table>],
         entry: &mut Vec<u8>,
     ) -> Attempt<Vec<((ObjectId, u64), DefinitionLocation)>> {
-        let (mut added, mut bytes) = (Vec::new(), Vec::new());
+        let (mut added, mut bytes, mut count) = (Vec::new(), Vec::new(), 0);
         let (attachment, until) = (self.time_us, position + DEFINITION_ENTRIES);
         for table in tables {
             let key = (table.id, table.version);
-            let known = head.definitions.get(&key).filter(|of| of.until >= position);
+            // The version of an uncommitted definition does not identify it.
+            let known =
+                (head.definitions.get(&key)).filter(|of| of.until >= position && !table.is_draft());
             let location = known.copied().unwrap_or_else(|| {
                 let location = DefinitionLocation {
                     attachment,
-                    index: added.len(),
+                    index: count,
                     until,
                 };
                 bytes.extend(encode_definition(table));
-                added.push((key, location));
+                added.extend((!table.is_draft()).then_some((key, location)));
+                count += 1;
                 location
             });
             put_varint(entry, location.attachment as u64);
             put_varint(entry, location.index as u64);
         }
-        if !added.is_empty() {
+        if count > 0 {
             self.put_chunks(&log.attachments, (attachment, 0), &until.to_le_bytes())?;
             self.put_chunks(&log.attachments, (attachment, 1), &bytes)?;
         }

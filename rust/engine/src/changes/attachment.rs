@@ -51,6 +51,11 @@ impl Attachment {
         policy.log.as_ref().is_some_and(is_same)
     }
 
+    /// Its id, once a part has been written.
+    pub fn id(&self) -> Option<i64> {
+        self.next_chunk.map(|(id, _)| id)
+    }
+
     /// Whether the buffer has enough bytes for an MTR.
     pub fn is_full(&self) -> bool {
         self.buffer.len() >= PART_BYTES
@@ -60,7 +65,7 @@ impl Attachment {
     pub fn finished(&self, table: &Arc<Table>, is_difference: bool) -> Spooled {
         Spooled {
             table: table.clone(),
-            attachment: self.next_chunk.map(|(id, _)| id),
+            attachment: self.id(),
             bytes: self.written_bytes,
             is_difference,
         }

@@ -10,6 +10,7 @@ use thiserror::Error;
 use crate::catalog::plain;
 use crate::schema::definition::{Definition, IndexState};
 use crate::schema::table::Table;
+use crate::txn::journal::{RawStep, kind};
 
 /// The first byte of an event.
 pub(crate) mod tag {
@@ -18,6 +19,7 @@ pub(crate) mod tag {
     pub const LOAD: u8 = 3;
     pub const NUMBERS: u8 = 4;
     pub const TOKEN: u8 = 5;
+    pub const JOURNAL: u8 = 6;
 }
 
 /// Flags in the first byte of a row or schema change: a before image follows, an after image follows, and all rows were
@@ -31,13 +33,31 @@ const EMPTIED: u8 = 4;
 #[error("the change log has a malformed {0}")]
 pub struct Malformed(pub &'static str);
 
-/// The change of one row: an insert has no `before`, and a delete no `after`. Both have the same key.
+/// The change of one row: an insert has no `before`, and a delete no `after`. In a net change, both have the same
+/// key.
 #[derive(Clone, PartialEq, Debug)]
 pub struct RowImages {
     /// All values before the commit.
     pub before: Option<Vec<Value>>,
     /// All values after it.
     pub after: Option<Vec<Value>>,
+}
+
+impl RowImages {
+    /// Decodes a row before and after a change.
+    #[inline]
+    pub fn decode(table: &Table, [before, after]: [Option<&[u8]>; 2]) -> Result<Self, Malformed> {
+        let decode = |row: &[u8]| {
+            let values = decode_row(&table.schema, row).ok();
+            let has_no_overflow =
+                |values: &Vec<Value>| !values.iter().any(|v| matches!(v, Value::Overflow(_)));
+            values.filter(has_no_overflow).ok_or(Malformed("row"))
+        };
+        Ok(RowImages {
+            before: before.map(decode).transpose()?,
+            after: after.map(decode).transpose()?,
+        })
+    }
 }
 
 /// One change that a commit made. The tables in an event only describe columns and constraints; their rows cannot be
@@ -83,6 +103,68 @@ pub enum LogEvent {
     Token(String),
 }
 
+/// A transaction's own changes, in their order. The log has them while the cluster has replication slots.
+#[derive(Clone, Debug)]
+pub struct LogJournal {
+    /// See [`Txn::set_origin`](crate::Txn::set_origin).
+    pub origin: Vec<u8>,
+    tables: Vec<Arc<Table>>,
+    /// The attachment that has the encoded steps, if they are many.
+    pub attachment: Option<i64>,
+    /// Otherwise, those steps.
+    pub steps: Vec<u8>,
+}
+
+/// A step of a [`LogJournal`]. Each table has the definition that it had at the time.
+pub enum LogStep<'j> {
+    /// The next rows belong to this table.
+    Table(&'j Arc<Table>),
+    /// A row before and after a change, for [`RowImages::decode`].
+    Row([Option<&'j [u8]>; 2]),
+    /// A change of a row that equals the one with this index among the net changes of the table.
+    Net(usize),
+    /// All net changes of this table, in their order.
+    Whole(&'j Arc<Table>),
+    /// One statement has emptied these tables, with these options.
+    Truncate(Vec<Arc<Table>>, u8),
+    /// A partitioned table has this definition from here on.
+    Parent(&'j Arc<Table>),
+    /// See [`Engine::record_note`](crate::Engine::record_note).
+    Note(&'j [u8]),
+}
+
+impl LogJournal {
+    /// Takes the first step off some of its encoded steps. Returns `None` if they have no complete one.
+    #[inline]
+    pub fn next_step<'j>(&'j self, steps: &mut &'j [u8]) -> Result<Option<LogStep<'j>>, Malformed> {
+        let Some(step) = RawStep::split_off(steps) else {
+            return Ok(None);
+        };
+        let ([first, second], malformed) = (step.fields, Malformed("journal"));
+        let table =
+            |index: Option<usize>| index.and_then(|at| self.tables.get(at)).ok_or(malformed);
+        Ok(Some(match step.kind {
+            kind::DELETE => LogStep::Row([Some(first), None]),
+            kind::INSERT => LogStep::Row([None, Some(first)]),
+            kind::UPDATE => LogStep::Row([Some(first), Some(second)]),
+            kind::TABLE => LogStep::Table(table(step.number())?),
+            kind::WHOLE => LogStep::Whole(table(step.number())?),
+            kind::NET => LogStep::Net(step.number().ok_or(malformed)?),
+            kind::PARENT => LogStep::Parent(table(step.number())?),
+            kind::NOTE => LogStep::Note(first),
+            kind::TRUNCATE => {
+                let (mut input, mut tables) = (Input(first, "journal"), Vec::new());
+                let options = input.byte()?;
+                while !input.0.is_empty() {
+                    tables.push(input.table(&self.tables)?);
+                }
+                LogStep::Truncate(tables, options)
+            }
+            _ => return Err(malformed),
+        }))
+    }
+}
+
 /// One commit.
 #[derive(Clone, Debug)]
 pub struct LogEntry {
@@ -94,6 +176,9 @@ pub struct LogEntry {
     pub time_us: i64,
     /// The commit's events. Schema changes come first, and among them the drops.
     pub events: Vec<LogEvent>,
+    /// `None` without slots, and for what no transaction has done change by change: a bulk load, or the commit of a
+    /// replica in another region.
+    pub journal: Option<LogJournal>,
 }
 
 fn image_flags(has_before: bool, has_after: bool) -> u8 {
@@ -188,12 +273,26 @@ impl<'b> Input<'b> {
         Ok([side(BEFORE)?, side(AFTER)?])
     }
 
+    /// Reads the index of one of `tables`.
+    fn table(&mut self, tables: &[Arc<Table>]) -> Result<Arc<Table>, Malformed> {
+        let index = usize::try_from(self.number()?).ok();
+        let found = index.and_then(|index| tables.get(index));
+        found.cloned().ok_or(self.malformed())
+    }
+
+    fn journal(&mut self, tables: &[Arc<Table>]) -> Result<LogJournal, Malformed> {
+        let (origin, count) = (self.bytes()?.to_vec(), self.number()?);
+        let tables = (0..count).map(|_| self.table(tables));
+        let tables = tables.collect::<Result<_, _>>()?;
+        Ok(LogJournal {
+            origin,
+            tables,
+            attachment: Some(self.number()? as i64).filter(|id| *id != 0),
+            steps: self.bytes()?.to_vec(),
+        })
+    }
+
     fn event(&mut self, tables: &[Arc<Table>]) -> Result<LogEvent, Malformed> {
-        let table = |input: &mut Input<'_>| {
-            let index = usize::try_from(input.number()?).ok();
-            let found = index.and_then(|index| tables.get(index));
-            found.cloned().ok_or(input.malformed())
-        };
         Ok(match self.byte()? {
             tag::SCHEMA => {
                 let flags = self.byte()?;
@@ -205,14 +304,14 @@ impl<'b> Input<'b> {
                 }
             }
             tag::ROWS => {
-                let (table, bytes) = (table(self)?, self.bytes()?);
+                let (table, bytes) = (self.table(tables)?, self.bytes()?);
                 match decode_row_changes(&table, bytes)? {
                     (rows, used) if used == bytes.len() => LogEvent::Rows { table, rows },
                     _ => return Err(self.malformed()),
                 }
             }
             tag::LOAD => LogEvent::Load {
-                table: table(self)?,
+                table: self.table(tables)?,
                 attachment: self.number()? as i64,
             },
             tag::NUMBERS => LogEvent::Numbers {
@@ -231,17 +330,8 @@ pub fn decode_row_changes(
     bytes: &[u8],
 ) -> Result<(Vec<RowImages>, usize), Malformed> {
     let (mut input, mut rows, mut used) = (Input(bytes, "row change"), Vec::new(), 0);
-    let decode = |row: &[u8]| {
-        let values = decode_row(&table.schema, row).ok();
-        let has_no_overflow =
-            |values: &Vec<Value>| !values.iter().any(|v| matches!(v, Value::Overflow(_)));
-        values.filter(has_no_overflow).ok_or(Malformed("row"))
-    };
-    while let Ok([before, after]) = input.row_change() {
-        rows.push(RowImages {
-            before: before.map(decode).transpose()?,
-            after: after.map(decode).transpose()?,
-        });
+    while let Ok(images) = input.row_change() {
+        rows.push(RowImages::decode(table, images)?);
         used = bytes.len() - input.0.len();
     }
     Ok((rows, used))
@@ -304,14 +394,21 @@ impl LogEntry {
                 input.number()? as usize,
             )?);
         }
-        while !input.0.is_empty() {
-            events.push(input.event(&tables)?);
+        let mut journal = None;
+        while let Some((&first, rest)) = input.0.split_first() {
+            if first == tag::JOURNAL {
+                input.0 = rest;
+                journal = Some(input.journal(&tables)?);
+            } else {
+                events.push(input.event(&tables)?);
+            }
         }
         Ok(LogEntry {
             position,
             previous: header.previous,
             time_us: header.time_us,
             events,
+            journal,
         })
     }
 }

@@ -12,6 +12,7 @@
 //! | `append` | turns an MTR's logical changes into an entry, or refuses them on a read-only cluster |
 //! | `attachment` | writes row changes ahead of their commit |
 //! | `spool` | logs a tree that was built outside of a commit |
+//! | `journal` | logs a transaction's changes in their order |
 //! | `read` | serves a consumer's requests |
 //! | `slots` | the consumers that keep entries from being purged |
 //! | `purge` | deletes old entries |
@@ -20,6 +21,7 @@ pub(crate) mod append;
 pub(crate) mod attachment;
 pub(crate) mod capture;
 pub(crate) mod format;
+pub(crate) mod journal;
 pub(crate) mod purge;
 pub(crate) mod read;
 pub(crate) mod slots;

@@ -14,7 +14,7 @@ use crate::storage::edit::View;
 
 /// The table that holds one row per slot. It is created with the first slot, and is not replicated.
 pub const LOG_SLOTS: &str = "aurora.internal.log.slots";
-/// While [`LOG_SLOTS`] exists, an entry leaves a position for each so many of its changes, so that each change can have
+/// While there are slots, an entry leaves a position for each so many of its changes, so that each change can have
 /// a number of its own.
 pub const CHANGES_PER_POSITION: u64 = 2000;
 

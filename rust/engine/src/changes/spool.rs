@@ -217,12 +217,14 @@ impl<V: Volume> Engine<V> {
                     == (&table.name, &table.definition.referenced)
                     && TableSpec::of(base) == TableSpec::of(table)
             };
-            let base: Vec<_> = draft
-                .base
-                .iter()
-                .filter(has_same_definition)
-                .cloned()
-                .collect();
+            let mut base = Vec::from_iter(draft.base.iter().filter(has_same_definition).cloned());
+            // The journal counts on getting all rows, and not only those that a truncated table has lacked.
+            if let [old] = &base[..]
+                && txn.writes.is_whole(table.id)
+                && !is_empty_leaf(&*self.view(at).page(old.root)?)
+            {
+                base.clear();
+            }
             let old = self.side_at(table, &base, at)?;
             let new = ComparedRows::new(
                 table,

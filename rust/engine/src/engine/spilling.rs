@@ -8,6 +8,7 @@ use crate::engine::Engine;
 use crate::error::EngineError;
 use crate::spill::{Sorter, SpillQueue, SpillSpace, SpillStore, Spillable};
 use crate::txn::Txn;
+use crate::txn::journal::JOURNAL_BYTES_MAX;
 
 /// A smaller buffer stays in memory even when memory is short, because a spilled commit needs more memory than this.
 const CROWDING_BYTES_MIN: u64 = 512 << 10;
@@ -72,6 +73,17 @@ impl<V: Volume> Engine<V> {
         let factor = 1 + u64::from(txn.writes.spills_early);
         match self.must_spill(factor * txn.memory_bytes()) {
             true => self.spill_writes(txn),
+            false => Ok(()),
+        }
+    }
+
+    /// Spills the journal if it is full. Call it before a step is added.
+    #[inline]
+    pub(crate) fn spill_journal_if_full(&self, txn: &mut Txn) -> Result<(), EngineError> {
+        let bytes = txn.writes.journal.tail.len();
+        let is_full = bytes >= JOURNAL_BYTES_MAX && self.spill_store.get().is_some();
+        match is_full || bytes > 0 && self.must_spill(bytes as u64) {
+            true => txn.writes.journal.spill(&|| self.spill_space()),
             false => Ok(()),
         }
     }

@@ -16,6 +16,7 @@
 pub(crate) mod admission;
 pub(crate) mod follower;
 pub(crate) mod forwarder;
+mod journal;
 pub(crate) mod publisher;
 pub(crate) mod row_stream;
 pub(crate) mod sequencer;

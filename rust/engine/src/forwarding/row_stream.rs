@@ -12,12 +12,14 @@
 //!   Rows (the last)       ──>     commits
 //! ```
 //! The follower keeps its spilled rows until it knows the outcome. After a failover it resends them from the start.
+//! A large journal travels in the same way, before any rows.
 
-use aurora_page::ObjectId;
+use aurora_page::{ObjectId, wire};
 use serde::{Deserialize, Serialize};
 
 use crate::error::EngineError;
 use crate::forwarding::write_set::{ListedTable, RowChange, RowWrite, TableRef};
+use crate::txn::journal::JournalReader;
 use crate::txn::{Txn, WriteCursor};
 
 /// A batch ends as soon as its size exceeds this many bytes. Batches are small because the follower cannot apply
@@ -28,6 +30,9 @@ const BATCH_BYTES: u64 = 256 << 10;
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RowBatch {
     pub(super) tables: Vec<ListedTable>,
+    /// The next part of a large journal.
+    #[serde(with = "wire::bytes")]
+    pub(super) steps: Vec<u8>,
     is_last: bool,
 }
 
@@ -38,19 +43,31 @@ impl RowBatch {
     }
 }
 
-/// A position in a transaction's rows: the current table, and its rows that were not sent. `None` is the start.
+/// A position in a transaction's journal and rows.
 #[derive(Default)]
-pub(super) struct RowStream(Option<(ObjectId, Box<WriteCursor>)>);
+pub(super) struct RowStream {
+    journal: JournalReader,
+    /// The current table, and its rows that were not sent. `None` is the start.
+    rows: Option<(ObjectId, Box<WriteCursor>)>,
+}
 
 impl RowStream {
     /// Reads the next batch. It is no larger than the spill threshold `spill_bytes`, apart from its last row.
     pub fn next_batch(&mut self, txn: &Txn, spill_bytes: u64) -> Result<RowBatch, EngineError> {
-        let mut unsent = Vec::from_iter(txn.writes.applied_tables());
-        unsent.retain(|table| self.0.as_ref().is_none_or(|(id, _)| table.id >= *id));
+        let mut steps = Vec::new();
+        if txn.writes.journal.is_large() && self.journal.read(&txn.writes, &mut steps)? {
+            return Ok(RowBatch {
+                tables: Vec::new(),
+                steps,
+                is_last: false,
+            });
+        }
+        let mut unsent = Vec::from_iter(txn.writes.applied_tables().filter(|_| txn.is_spilled()));
+        unsent.retain(|table| self.rows.as_ref().is_none_or(|(id, _)| table.id >= *id));
         unsent.sort_unstable_by_key(|table| table.id);
         let (mut tables, mut bytes) = (Vec::new(), 0);
         for table in unsent {
-            let mut cursor = match self.0.take() {
+            let mut cursor = match self.rows.take() {
                 Some((_, open)) => open,
                 None => Box::new(txn.writes.cursor(table.id, &[])?),
             };
@@ -64,11 +81,15 @@ impl RowStream {
             }
             tables.push((TableRef::of(table), rows));
             if cursor.peek().is_some() {
-                self.0 = Some((table.id, cursor));
+                self.rows = Some((table.id, cursor));
                 break;
             }
         }
-        let is_last = self.0.is_none();
-        Ok(RowBatch { tables, is_last })
+        let is_last = self.rows.is_none();
+        Ok(RowBatch {
+            tables,
+            steps,
+            is_last,
+        })
     }
 }

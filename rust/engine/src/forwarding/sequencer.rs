@@ -214,6 +214,7 @@ impl Guest {
 pub struct Received {
     txn: Txn,
     follower_txn: TxnId,
+    is_spilled: bool,
     lacks_rows: bool,
 }
 
@@ -347,6 +348,7 @@ impl<V: Volume> Engine<V> {
         if let Err(violation) = self.buffer_rows(&mut txn, &set.rows)? {
             return Ok(Err(violation));
         }
+        self.receive_journal(&set.journal, &mut txn.writes.journal)?;
         let listed = if set.is_spilled { 0 } else { txn.changes() };
         let mut keys = Vec::with_capacity(listed);
         for table in txn.writes.tables() {
@@ -380,7 +382,8 @@ impl<V: Volume> Engine<V> {
         Ok(Ok(Received {
             txn,
             follower_txn: set.txn,
-            lacks_rows: set.is_spilled,
+            is_spilled: set.is_spilled,
+            lacks_rows: set.is_spilled(),
         }))
     }
 
@@ -394,7 +397,10 @@ impl<V: Volume> Engine<V> {
         if let Err(violation) = self.buffer_rows(txn, &batch.tables)? {
             return Ok(Err(violation));
         }
+        self.spill_journal_if_full(txn)?;
+        txn.writes.journal.tail.extend_from_slice(&batch.steps);
         match batch.is_last() {
+            _ if !received.is_spilled => {}
             // Always spill, because the rows alone may fit in memory although their index entries do not.
             true => self.spill_writes(txn)?,
             false => self.spill_if_full(txn)?,

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::engine::Engine;
 use crate::engine::feed::StoredTable;
 use crate::error::{Attempt, EngineError};
+use crate::forwarding::journal::SentJournal;
 use crate::lock_wait::TxnId;
 use crate::schema::table::{Table, schema_changed};
 use crate::txn::conflicts::KeyMove;
@@ -94,6 +95,7 @@ pub struct WriteSet {
     pub(crate) has_ignored_foreign_keys: bool,
     pub(crate) number: Option<i64>,
     pub(crate) rekeyed: Vec<KeyMove>,
+    pub(super) journal: SentJournal,
 }
 
 pub(super) type ListedTable = (TableRef, Vec<RowWrite>);
@@ -150,9 +152,9 @@ impl WriteSet {
         !self.drafts.is_empty()
     }
 
-    /// Whether the transaction has spilled its rows to temporary files.
+    /// Whether the transaction's rows or its journal follow in later messages.
     pub fn is_spilled(&self) -> bool {
-        self.is_spilled
+        self.is_spilled || self.journal.is_large
     }
 
     /// Whether the write set is spilled, or has at least `size` rows or at least `size` KiB.
@@ -189,6 +191,7 @@ impl WriteSet {
             applied: txn.applied.clone(),
             number: txn.number,
             rekeyed: txn.rekeyed.clone(),
+            journal: SentJournal::of(&txn.writes),
             has_ignored_foreign_keys: txn.deferred.has_ignored_foreign_keys,
             read_tables: txn
                 .reads

@@ -14,6 +14,8 @@ pub(crate) struct LogTables {
     pub attachments: Arc<Table>,
     /// Set once there has been a replication slot.
     pub slots: Option<Arc<Table>>,
+    /// Whether entries have the journals of their transactions.
+    pub is_ordered: bool,
 }
 
 /// Maps a table's id to its *writer table*, if it has one: a hidden table that records which transaction last wrote
@@ -42,6 +44,17 @@ pub(crate) struct Spooled {
     /// Whether the attachment holds only the differences between a rewritten table and its old tree, instead of all
     /// rows.
     pub is_difference: bool,
+}
+
+/// A transaction's journal, as its entry has it.
+pub(crate) struct LoggedJournal {
+    pub origin: Vec<u8>,
+    pub tables: Vec<Arc<Table>>,
+    /// The number of steps that a consumer may get.
+    pub count: u64,
+    /// The attachment that has the steps, unless `steps` has them.
+    pub attachment: Option<i64>,
+    pub steps: Vec<u8>,
 }
 
 /// The facts about an MTR that, together with its changed pages, decide whether it must wait for a spilled commit
@@ -86,6 +99,7 @@ pub(crate) struct Effects {
     pub row_bytes: u64,
     pub row_count: u64,
     pub spooled: Vec<Spooled>,
+    pub journal: Option<Box<LoggedJournal>>,
     /// The new values of auto-increment counters, encoded as in `LogEvent::Numbers`.
     pub auto_values: Vec<(ObjectId, i64)>,
     pub tokens: Vec<String>,

@@ -150,6 +150,7 @@ impl Writes {
                 .get_or_insert_with(|| (self.drafts.clone(), self.tables.clone()));
         }
         self.edits += 1;
+        self.journal.has_new_drafts = true;
         &mut self.drafts
     }
 

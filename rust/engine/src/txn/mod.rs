@@ -7,6 +7,7 @@ pub(crate) mod deferred;
 pub(crate) mod drafts;
 mod frozen;
 pub(crate) mod inserted_keys;
+pub(crate) mod journal;
 pub(crate) mod last_lookup;
 pub(crate) mod lock_scopes;
 mod lookup;
@@ -146,6 +147,10 @@ pub struct Txn {
     /// The commit's progress in writing new and rewritten tables to the change log. Type-erased, because
     /// `changes::spool` is a higher layer.
     pub(crate) spools: Option<Box<dyn Any + Send + Sync>>,
+    /// The same for a large journal (`changes::journal`).
+    pub(crate) journal_spool: Option<Box<dyn Any + Send + Sync>>,
+    /// The long values that an interrupted write has read for the journal (`write::journal`).
+    pub(crate) long_values: Option<Box<dyn Any + Send + Sync>>,
     /// The built pages of a large commit, kept between retries while it waits for storage.
     pub(crate) prepared: Option<Box<Prepared>>,
     /// The progress of a spilled commit. Type-erased, because `write::spilled` is a higher layer.
@@ -213,6 +218,8 @@ impl Txn {
             forwarded: None,
             applied: None,
             spools: None,
+            journal_spool: None,
+            long_values: None,
             prepared: None,
             spilled_commit: None,
             has_oversized_commit: false,
@@ -387,6 +394,7 @@ impl Txn {
     pub fn commits_nothing(&self, token: Option<&str>) -> bool {
         !self.writable
             || (self.writes.is_empty()
+                && self.writes.journal.count == 0
                 && token.is_none()
                 && !self.writes.drafts.iter().any(Draft::is_changed))
     }
@@ -395,7 +403,7 @@ impl Txn {
     /// abandoned, and may delete them.
     pub(crate) fn forget_commit_attempts(&mut self) {
         (self.commit_fetch, self.calls, self.spools) = (None, None, None);
-        (self.prepared, self.spilled_commit) = (None, None);
+        (self.prepared, self.spilled_commit, self.journal_spool) = (None, None, None);
         self.has_oversized_commit = false;
         self.pins.release();
         self.locks.step_at = StepAt::Anywhere;
@@ -449,7 +457,7 @@ impl Txn {
         self.reads = None;
         (self.repeatable_point, self.last_plain_read) = (None, None);
         self.spares = None;
-        self.spools = None;
+        (self.spools, self.journal_spool, self.long_values) = (None, None, None);
         self.calls = None;
         self.prepared = None;
         self.spilled_commit = None;

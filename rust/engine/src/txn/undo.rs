@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
+use crate::txn::journal::JournalMark;
 use crate::txn::runs::Runs;
 use crate::txn::spill::Image;
 use crate::txn::writes::{Rows, Slot, TreeKey, Writes, slot_weight};
@@ -19,6 +20,7 @@ pub(super) struct Undo {
     pub memory: MemoryState,
     unbuffered: usize,
     edits: u64,
+    journal: JournalMark,
 }
 
 /// How to restore the changes that were in memory. In the stack, only a `Log` can follow a `Log`.
@@ -48,6 +50,7 @@ impl Writes {
             memory,
             unbuffered: self.unbuffered,
             edits: self.edits,
+            journal: self.journal.mark(),
         });
         self.undo_stack.len() - 1
     }
@@ -97,6 +100,7 @@ impl Writes {
         }
         self.undo_stack.truncate(depth + 1);
         self.unbuffered = self.undo_stack[depth].unbuffered;
+        self.journal.return_to(&self.undo_stack[depth].journal);
         self.edits += u64::from(self.edits != self.undo_stack[depth].edits);
         if !has_same_runs {
             self.replace_runs(self.undo_stack[depth].runs.clone());

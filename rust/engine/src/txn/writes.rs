@@ -18,6 +18,7 @@ use crate::storage::overflow::Spill;
 use crate::txn::drafts::Draft;
 use crate::txn::frozen::Views;
 use crate::txn::inserted_keys::{InsertedKeys, RowKeys};
+use crate::txn::journal::Journal;
 use crate::txn::runs::Runs;
 use crate::txn::savepoint::SavepointState;
 use crate::txn::undo::Undo;
@@ -164,6 +165,7 @@ pub(crate) struct Writes {
     pub(super) edits: u64,
     /// Whether a change has had an infinite date or timestamp, which needs feature level 10.
     pub has_infinity: bool,
+    pub journal: Journal,
 }
 
 impl Row {

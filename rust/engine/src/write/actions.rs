@@ -14,7 +14,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Value};
+use aurora_page::{KeyBuf, Value, encode_row};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -28,7 +28,8 @@ use crate::storage::overflow::long_value;
 use crate::storage::row::RowView;
 use crate::txn::deferred::{ActionProgress, Cause, ParentChange};
 use crate::txn::savepoint::Savepoint;
-use crate::txn::{Txn, check_limits};
+use crate::txn::{Txn, Write, check_limits};
+use crate::write::journal::Images;
 use crate::write::triggered::ActionStep;
 use crate::write::{apply, check_values_of};
 
@@ -472,8 +473,18 @@ impl<V: Volume> Engine<V> {
             }
         }
         txn.note_moved_row(table, key, table, &new_key);
+        let Some(Images(old, _)) = self.images(txn, table, key, &Write::Delete)? else {
+            self.delete_row(txn, table, key)?;
+            return self.insert(txn, table, values).map(|()| true);
+        };
+        // The journal gets one update. If a write fails, the caller's rollback ends the pause.
+        txn.pause_journal(table);
         self.delete_row(txn, table, key)?;
-        self.insert(txn, table, values).map(|()| true)
+        self.insert(txn, table, values)?;
+        txn.resume_journal();
+        let new = self.locked_values(txn, table, &new_key, true)?;
+        Images(old, new.map(|new| encode_row(&table.schema, &new))).record(txn, table, key);
+        Ok(true)
     }
 
     fn queue_actions(

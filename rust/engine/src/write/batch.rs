@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use aurora_page::{
     KeyBuf, LeafRef, Lsn, PageError, PageId, Value, ValueRef, decode_row, encode_key_from,
-    encode_row_from, read_row,
+    encode_row, encode_row_from, read_row,
 };
 use aurora_proto::Volume;
 use aurora_scan::infinity::is_infinite;
@@ -91,6 +91,10 @@ struct Progress {
     fetched: usize,
     /// The position of the row that was checked last.
     checked: usize,
+    /// For the journal of an upsert: the row that each of the first ones replaces.
+    replaced: Vec<Option<Vec<u8>>>,
+    /// The ascending positions of the rows that took a unique value before another row had given it up.
+    collided: Vec<usize>,
 }
 
 impl NewRows {
@@ -262,6 +266,26 @@ impl NewRows {
         };
     }
 
+    /// Adds the rows to the journal, once they cannot fail any more. A consumer checks unique keys after each step, so an
+    /// upserted row that has collided is deleted in its place, and inserted after all others.
+    fn record(&self, txn: &mut Txn, table: &Arc<Table>) {
+        let replaced = &self.progress.replaced;
+        let late = match replaced.is_empty() {
+            true => &[][..],
+            false => &self.progress.collided[..],
+        };
+        for (position, NewRow { key, row }) in self.rows.iter().enumerate() {
+            let before = replaced.get(position).and_then(Option::as_deref);
+            let after = (late.binary_search(&position).is_err()).then(|| row.image(table));
+            if self.progress.is_last[position] && (before.is_some() || after.is_some()) {
+                (txn.writes).record_row(table, key, (before, after.as_deref()));
+            }
+        }
+        for NewRow { key, row } in late.iter().map(|position| &self.rows[*position]) {
+            (txn.writes).record_row(table, key, (None, Some(&row.image(table)[..])));
+        }
+    }
+
     fn key(&self, position: u32) -> &KeyBuf {
         &self.rows[position as usize].key
     }
@@ -339,7 +363,18 @@ impl<V: Volume> Engine<V> {
                 None => !stored,
             };
         }
-        self.put_many(txn, &table, rows, &new)
+        if !rows.is_empty() && self.needs_step(txn, &table.name)? {
+            let done = rows.progress.replaced.len();
+            for (NewRow { key, .. }, is_new) in rows.rows.iter().zip(&new).skip(done) {
+                let old = self.locked_values(txn, &table, key, *is_new)?;
+                (rows.progress.replaced).push(old.map(|old| encode_row(&table.schema, &old)));
+            }
+        }
+        let put = self.put_many(txn, &table, rows, &new);
+        if matches!(put, Err(Stop::Failed(_))) {
+            rows.progress.replaced.clear();
+        }
+        put
     }
 
     /// Upserts one row after the other, because each can set off the actions of foreign keys.
@@ -537,6 +572,7 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<()> {
         self.spill_if_full(txn)?;
         let limits = self.limits_of(txn);
+        let needs_steps = !rows.is_empty() && self.needs_step(txn, &table.name)?;
         txn.writes.has_infinity |= rows.has_infinity;
         let bytes = txn.writes.memory_bytes_after(rows.bytes, rows.len());
         // Fast path: without indexes or constraints, a batch that is sure to fit in memory cannot fail and needs no undo.
@@ -544,6 +580,9 @@ impl<V: Volume> Engine<V> {
             && !self.must_spill(bytes)
             && check_limits(bytes, (txn.changes() + rows.len()) as u64, limits).is_ok()
         {
+            if needs_steps {
+                rows.record(txn, table);
+            }
             let unique = rows.progress.first_duplicate.is_none();
             let mut writes = rows.take().into_iter().zip(new).map(|(row, new)| {
                 let (key, row, new) = (row.key, row.row, *new);
@@ -565,6 +604,9 @@ impl<V: Volume> Engine<V> {
         undone.transpose().inspect_err(|_| txn.close())?;
         if done.is_err() || txn.pins.count() > PINS_FOR_COMMIT_MAX {
             self.update_step_pins(txn, &done);
+        }
+        if done.is_ok() && needs_steps {
+            rows.record(txn, table);
         }
         match done {
             Ok(()) => drop(rows.take()),
@@ -630,11 +672,13 @@ impl<V: Volume> Engine<V> {
             self.put_one(txn, table, &row.key, write, &mut collisions)?;
             collision_rows.resize(collisions.len(), position);
         }
-        for ((index, entry), position) in collisions.iter().zip(collision_rows) {
+        for ((index, entry), &position) in collisions.iter().zip(&collision_rows) {
             rows.progress.checked = position;
             self.await_duplicates(txn, table, index, entry)?;
             self.recheck_collisions(txn, table, index, entry)?;
         }
+        collision_rows.dedup();
+        rows.progress.collided = collision_rows;
         self.check_all_parents(txn, table, rows)
     }
 

@@ -91,6 +91,7 @@ impl<V: Volume> Engine<V> {
             self.verify_reads(txn)?;
         }
         self.spool_drafts(txn, now_us)?;
+        self.spool_journal(txn, now_us)?;
         let attempt = match self.prepare_calls(txn) {
             Ok(()) if txn.commits_in_batches() => self.commit_spilled(txn, now_us, token),
             Ok(()) => self.commit_in_memory(txn, now_us, token),
@@ -240,6 +241,7 @@ impl<V: Volume> Engine<V> {
             edit.check_branch(txn.branch)?;
             let mut heads = self.check_commit(txn, conflicts, edit.at)?;
             let (mut keys, published) = change(edit, conflicts, &mut heads)?;
+            self.log_journal(edit, txn)?;
             keys.rekeyed.clone_from(&txn.rekeyed);
             changed.set(keys);
             inject_bug!(TokenNotWritten => let token = None);
@@ -442,8 +444,9 @@ impl Txn {
         let drafted =
             (self.writes.drafts.iter()).flat_map(|draft| draft.base.iter().chain(&draft.table));
         if self.skips_commit_gate
-            || !(self.writes.tables().chain(drafted))
-                .any(|table| table.index_of.is_none() && is_replicated(&table.name))
+            || self.writes.journal.count == 0
+                && !(self.writes.tables().chain(drafted))
+                    .any(|table| table.index_of.is_none() && is_replicated(&table.name))
         {
             return self.locks.begin_commit();
         }

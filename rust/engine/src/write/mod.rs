@@ -10,6 +10,7 @@ mod delete_locked;
 pub(crate) mod for_update;
 pub(crate) mod foreign_keys;
 mod insert_locks;
+mod journal;
 mod large;
 pub(crate) mod marks;
 pub(crate) mod publish;
@@ -229,7 +230,11 @@ impl<V: Volume> Engine<V> {
             {
                 self.spill_if_full(txn)?;
                 let entries = self.derive_entry_writes(txn, table, key, &Write::Delete)?;
+                let images = self.images(txn, table, key, &Write::Delete)?;
                 txn.writes.remove(table, key);
+                if let Some(images) = images {
+                    images.record(txn, table, key);
+                }
                 self.put_entries(txn, entries)?;
                 return Ok(true);
             }
@@ -377,7 +382,7 @@ impl<V: Volume> Engine<V> {
         let limits = self.limits_of(txn);
         txn.writes.since.get_or_insert_with(|| self.published());
         if !table.has_indexes_or_constraints() {
-            return Ok(txn.writes.put(table, key, write, limits)?);
+            return self.put_and_record(txn, table, key, write, limits);
         }
         let entries = self.lock_and_check(txn, table, &key, &write, unchanged)?;
         self.lock_added_keys(txn, table, &entries)?;
@@ -386,8 +391,25 @@ impl<V: Volume> Engine<V> {
         }
         txn.writes
             .check_change_fits(table, &key, &write, &entries, limits)?;
-        txn.writes.put(table, key, write, limits)?;
+        self.put_and_record(txn, table, key, write, limits)?;
         self.put_entries(txn, entries)
+    }
+
+    #[inline]
+    fn put_and_record(
+        &self,
+        txn: &mut Txn,
+        table: &Arc<Table>,
+        key: KeyBuf,
+        write: Write,
+        limits: (u64, u64),
+    ) -> Attempt<()> {
+        let Some(images) = self.images(txn, table, &key, &write)? else {
+            return Ok(txn.writes.put(table, key, write, limits)?);
+        };
+        txn.writes.put(table, key.clone(), write, limits)?;
+        images.record(txn, table, &key);
+        Ok(())
     }
 }
 

@@ -258,9 +258,11 @@ impl Binlog {
                 .greatest()
                 .filter(|(uuid, _)| uuid.log() == Some(bounds.id))
         };
-        let after = own()
+        let greatest = own()
             .find(|(uuid, _)| *uuid == Uuid::of_log(bounds.id, 0))
             .map(|(_, number)| number);
+        let after = greatest.map(|number| self.unskipped(number, interrupt));
+        let after = after.transpose()?;
         // A jump of the positions leaves a gap too, but one without entries.
         for (from, to) in known.gaps(Uuid::of_log(bounds.id, 0)) {
             if let Some(file) = self.files(from, to, interrupt)?.first() {
@@ -291,7 +293,7 @@ impl Binlog {
         };
         // The replica may have stopped between the statements of the next entry.
         let begun = own().map(|(_, number)| number).max();
-        if let Some(position) = begun.filter(|_| begun > after)
+        if let Some(position) = begun.filter(|_| begun > greatest)
             && cursor.peek(Duration::ZERO)? != begun
         {
             let to = after.unwrap_or(0);

@@ -15,7 +15,7 @@ use rustc_hash::FxHashMap;
 use super::event::{self, Event, FIRST_OFFSET, kind};
 use super::gtid::{GtidSet, encode_set};
 use super::layout::is_unfit;
-use super::transactions::{Encoder, Interrupt, Sink, Writer};
+use super::transactions::{Encoder, Interrupt, Sink, Writer, skipped};
 
 const FILE_ENTRIES: u64 = 1024;
 /// A file is lost with its first entry, so it must not span much of the retention.
@@ -147,6 +147,20 @@ impl Binlog {
         Ok(files)
     }
 
+    /// A position, or that of the entry before it if the next entry has skipped it.
+    pub(super) fn unskipped(&self, position: u64, interrupt: Interrupt<'_>) -> Result<u64> {
+        let request = LogRequest::Entries(position.min(i64::MAX as u64) as i64, 0);
+        let reply = self.source().fetch(request, interrupt).or_sql()?;
+        let Some(next) = reply.chunks.first().filter(|chunk| chunk.number == 0) else {
+            return Ok(position);
+        };
+        let header = EntryHeader::decode(&next.bytes).or_sql()?;
+        match skipped(header.previous, next.id as u64, header.time_us).contains(&position) {
+            true => Ok(header.previous),
+            false => Ok(position),
+        }
+    }
+
     /// The part of a file that ends with the entry at a position.
     pub(super) fn file_up_to(&self, position: u64, interrupt: Interrupt<'_>) -> Result<File> {
         let files = self.files(position - position % FILE_ENTRIES, position, interrupt)?;
@@ -204,6 +218,7 @@ impl Binlog {
                 previous: 0,
                 time_us: first.time_us,
                 events: Vec::new(),
+                journal: None,
             }),
             encoder: Encoder::new(reader, interrupt),
             first,

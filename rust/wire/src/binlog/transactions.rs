@@ -32,6 +32,14 @@ pub(super) fn server_id(log: u64) -> u32 {
     (1 << 30) + (log % (1 << 30)) as u32
 }
 
+/// The positions that an entry has skipped to number its changes. A jump to its commit time is none of those.
+pub(super) fn skipped(previous: u64, position: u64, time_us: i64) -> std::ops::Range<u64> {
+    match previous > 0 && position < time_us as u64 {
+        true => previous + 1..position,
+        false => position..position,
+    }
+}
+
 /// Appends events to a file.
 pub(super) struct Writer<'a> {
     pub log: u64,
@@ -82,6 +90,17 @@ impl<'a> Encoder<'a> {
 
     pub fn put_entry(&mut self, entry: &LogEntry, out: &mut Writer<'_>) -> Result<()> {
         let statements = statements::of(entry)?;
+        // Each gap would stay in a replica's set of GTIDs for ever.
+        for position in skipped(entry.previous, entry.position, entry.time_us) {
+            let uuid = Uuid::of_log(out.log, 0);
+            out.put(
+                kind::GTID,
+                0,
+                &event::gtid(uuid, position, entry.time_us, false),
+            )?;
+            out.query(event::query("", "BEGIN", None))?;
+            out.query(event::query("", "COMMIT", None))?;
+        }
         let has_rows = entry.events.iter().any(|event| {
             matches!(event, LogEvent::Rows { table, .. } | LogEvent::Load { table, .. } if !is_internal(table))
         });

@@ -119,6 +119,7 @@ impl Command {
                     is_temporary: *is_temporary,
                     two_phase: false,
                     failover: false,
+                    creator: None,
                 };
                 create_slot(session, new, options, host).map(Some)
             }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use aurora_datum::{EPOCH_US, Error, Result, SqlState};
 use aurora_runtime::wall_us;
-use aurora_sql::logical::{Decoder, PluginOption, Sent, Sink, Slots};
+use aurora_sql::logical::{Decoder, PluginOption, Progress, Sent, Sink, Slots};
 use aurora_sql::{Host, Notice, OrSql, SenderProgress, Session, TransactionStatus, parse_number};
 use bytes::{Buf, BytesMut};
 
@@ -44,7 +44,7 @@ pub(crate) trait Consumer {
 struct Stream<'a> {
     consumer: &'a dyn Consumer,
     session: &'a Session,
-    host: &'a dyn Host,
+    slots: &'a Slots<'a>,
     /// `wal_sender_timeout`
     timeout: Option<Duration>,
     progress: SenderProgress,
@@ -58,6 +58,9 @@ struct Stream<'a> {
     asked: Option<Instant>,
     /// Set once the client has ended the stream.
     has_ended: bool,
+    /// Whether the slot has moved since it was last stored, and when that was.
+    stored: (bool, Instant),
+    checked: Instant,
 }
 
 impl Stream<'_> {
@@ -104,7 +107,7 @@ impl Stream<'_> {
 
     /// Handles the client's messages, and waits up to `limit` for the first.
     fn listen(&mut self, mut limit: Duration) -> Result<()> {
-        self.host.check_interrupt().or_sql()?;
+        self.slots.host.check_interrupt().or_sql()?;
         for notice in self.session.take_notices() {
             self.consumer.add_notice(&notice);
         }
@@ -130,10 +133,24 @@ impl Stream<'_> {
         }
     }
 
+    /// Stores what the consumer has confirmed, and checks the right to the slot, each when it is due.
+    fn keep_slot(&mut self, slot: &mut Progress<'_>) -> Result<()> {
+        self.stored.0 |= slot.confirm(self.progress.reported[1]);
+        if self.stored.0 && self.stored.1.elapsed() >= STORE_INTERVAL {
+            self.slots.store(slot.held)?;
+            self.stored = (false, Instant::now());
+        }
+        if self.checked.elapsed() >= CHECK_INTERVAL {
+            self.slots.confirm_held(slot.held)?;
+            self.slots.check_permitted()?;
+            self.checked = Instant::now();
+        }
+        Ok(())
+    }
+
     /// Only an error ends it.
-    fn pump(&mut self, slots: &Slots<'_>, decoder: &mut Decoder<'_>) -> Result<()> {
-        let mut has_moved = false;
-        let (mut pause, mut stored, mut checked) = (PAUSE_MIN, Instant::now(), Instant::now());
+    fn pump(&mut self, decoder: &mut Decoder<'_>) -> Result<()> {
+        let mut pause = PAUSE_MIN;
         loop {
             if decoder.advance(u64::MAX, self)? {
                 (self.progress.sent, pause) = (decoder.sent(), PAUSE_MIN);
@@ -150,16 +167,7 @@ impl Stream<'_> {
             } else {
                 continue;
             }
-            has_moved |= decoder.confirm(self.progress.reported[1]);
-            if has_moved && stored.elapsed() >= STORE_INTERVAL {
-                slots.store(decoder.held())?;
-                (has_moved, stored) = (false, Instant::now());
-            }
-            if checked.elapsed() >= CHECK_INTERVAL {
-                slots.confirm_held(decoder.held())?;
-                slots.check_permitted()?;
-                checked = Instant::now();
-            }
+            self.keep_slot(&mut decoder.progress)?;
         }
     }
 }
@@ -176,11 +184,12 @@ impl Sink for Stream<'_> {
         self.consumer.add(&head, sent.bytes)
     }
 
-    fn poll(&mut self) -> Result<()> {
+    fn poll(&mut self, slot: &mut Progress<'_>) -> Result<()> {
         if self.polled.elapsed() < POLL_INTERVAL {
             return Ok(());
         }
         self.listen(Duration::ZERO)?;
+        self.keep_slot(slot)?;
         if self.told.0.elapsed() >= CHECK_INTERVAL {
             self.keepalive(false)
         } else {
@@ -205,12 +214,12 @@ pub(super) fn run(
     let timeout = (timeout_ms.filter(|ms| *ms > 0.0)).map(|ms| Duration::from_millis(ms as u64));
     slots.with_slot(name, |held| {
         let mut decoder = Decoder::new(&slots, held, lsn, Some(options))?;
-        slots.store(decoder.held())?;
+        slots.store(decoder.progress.held)?;
         let now = Instant::now();
         let mut stream = Stream {
             consumer,
             session,
-            host,
+            slots: &slots,
             timeout,
             progress: SenderProgress {
                 sent: decoder.sent(),
@@ -222,11 +231,11 @@ pub(super) fn run(
             told: (now, 0),
             asked: None,
             has_ended: false,
+            stored: (false, now),
+            checked: now,
         };
         consumer.begin_stream(timeout);
-        let ended = consumer
-            .send_all()
-            .and_then(|()| stream.pump(&slots, &mut decoder));
+        let ended = consumer.send_all().and_then(|()| stream.pump(&mut decoder));
         consumer.show(None);
         // A client that leaves has often just sent its last report.
         while !stream.has_ended

@@ -82,6 +82,10 @@ impl Applier {
         let waiter = Interruptible(interrupt);
         let txn = Transaction::read_committed(&self.db, waiter, Some(LOCK_WAIT))?;
         txn.become_applier(interrupt)?;
+        txn.later_step(waiter, |_, txn| {
+            txn.keep_no_journal();
+            Attempt::Ok(())
+        })?;
         if !txn.update_state(&expected, &Vec::new(), interrupt)? {
             return Err(LogFault::Superseded.into());
         }

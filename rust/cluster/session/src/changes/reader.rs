@@ -35,8 +35,8 @@ pub struct ChangeReader {
 pub struct LoadCursor {
     position: u64,
     table: Arc<Table>,
-    attachment: i64,
-    chunk: i64,
+    /// The attachment, and its next chunk.
+    next: (i64, i64),
     /// The beginning of a row change.
     rest: Vec<u8>,
 }
@@ -47,8 +47,7 @@ impl LoadCursor {
         LoadCursor {
             position,
             table,
-            attachment,
-            chunk: 1,
+            next: (attachment, 1),
             rest: Vec::new(),
         }
     }
@@ -140,18 +139,17 @@ impl ChangeReader {
         interrupt: Interrupt<'_>,
     ) -> Result<Option<Vec<RowImages>>> {
         loop {
-            let place = (cursor.attachment, cursor.chunk);
-            let chunks = self.fetch_attachment(place, cursor.position, interrupt)?;
-            if chunks.is_empty() {
+            if !self.read_attachment(
+                cursor.position,
+                &mut cursor.next,
+                &mut cursor.rest,
+                interrupt,
+            )? {
                 return match cursor.rest.is_empty() {
                     true => Ok(None),
                     false => Err(Malformed("row change").into()),
                 };
             }
-            cursor.chunk += chunks.len() as i64;
-            chunks
-                .iter()
-                .for_each(|chunk| cursor.rest.extend(&chunk.bytes));
             let (rows, used) = decode_row_changes(&cursor.table, &cursor.rest)?;
             cursor.rest.drain(..used);
             if !rows.is_empty() {
@@ -249,17 +247,22 @@ impl ChangeReader {
         }
     }
 
-    fn fetch_attachment(
+    /// Appends about a megabyte of an attachment of the entry at `position` to `out`. `next` has the attachment and its
+    /// next chunk, at first 1. Returns false at its end.
+    pub fn read_attachment(
         &mut self,
-        (id, chunk): (i64, i64),
         position: u64,
+        next: &mut (i64, i64),
+        out: &mut Vec<u8>,
         interrupt: Interrupt<'_>,
-    ) -> Result<Vec<Chunk>> {
-        let reply = self.fetch(LogRequest::Attachment(id, chunk), interrupt)?;
-        match reply.has_attachment {
-            true => Ok(reply.chunks),
-            false => Err(self.lost(position).into()),
+    ) -> Result<bool> {
+        let reply = self.fetch(LogRequest::Attachment(next.0, next.1), interrupt)?;
+        if !reply.has_attachment {
+            return Err(self.lost(position).into());
         }
+        next.1 += reply.chunks.len() as i64;
+        (reply.chunks.iter()).for_each(|chunk| out.extend(&chunk.bytes));
+        Ok(!reply.chunks.is_empty())
     }
 
     fn definition(
@@ -269,13 +272,8 @@ impl ChangeReader {
         interrupt: Interrupt<'_>,
     ) -> Result<Arc<Table>> {
         if !self.definitions.contains_key(&attachment) {
-            let (mut bytes, mut next) = (Vec::new(), 1);
-            while let chunks = self.fetch_attachment((attachment, next), position, interrupt)?
-                && !chunks.is_empty()
-            {
-                next += chunks.len() as i64;
-                chunks.iter().for_each(|chunk| bytes.extend(&chunk.bytes));
-            }
+            let (mut bytes, mut next) = (Vec::new(), (attachment, 1));
+            while self.read_attachment(position, &mut next, &mut bytes, interrupt)? {}
             if self.definitions.len() >= CACHED_MAX {
                 self.definitions.clear();
             }

@@ -173,6 +173,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
         let lacks_checks = spec.checks.len() < self.table.definition.checks.len();
         let mut builder = TableBuilder::new(self.editor, &self.table.name, spec)?;
         builder.numbers.explicit = ExplicitValues::Ignore;
+        builder.takes_inserts = true;
         builder.tested_by = lacks_checks.then(|| self.table.clone());
         if self.is_in_key_order()? {
             builder.set_sort(Some(false));
@@ -238,13 +239,18 @@ impl<'t, W: Waiter> Appender<'t, W> {
     /// Writes the last rows, and checks the constraints that have waited for them.
     pub fn finish(mut self) -> Result<()> {
         self.numbers.end();
-        if let Method::Load(builder) = std::mem::replace(&mut self.method, Method::Inserts) {
+        if let Method::Load(mut builder) = std::mem::replace(&mut self.method, Method::Inserts) {
+            builder.end_inserts()?;
             if self.lock_if_free()? {
                 return self.replace_table(*builder);
             }
             // The rows come back in key order, so their positions are lost.
             self.blames_rows = false;
-            builder.into_rows(&mut |row| self.push_numbered(row))?;
+            let (editor, table) = (self.editor, self.table.clone());
+            editor.without_journal(&table, || {
+                builder.into_rows(&table, &mut |row| self.push_numbered(row))?;
+                self.insert_rows()
+            })?;
         }
         self.insert_rows()?;
         match self.inserted {

@@ -12,7 +12,6 @@ use aurora_page::{KeyBuf, Value};
 use crate::ddl::appender::Appender;
 use crate::ddl::build::index_named;
 use crate::ddl::fill::Fill;
-use crate::ddl::replacement::Replacement;
 use crate::ddl::table_builder::TableBuilder;
 use crate::error::{Error, Result};
 use crate::statement::long_values::LongValues;
@@ -24,6 +23,30 @@ use crate::transaction::Transaction;
 pub struct SchemaEditor<'t, W> {
     pub(super) txn: &'t Transaction,
     pub(super) waiter: W,
+}
+
+/// What the consumers of replication slots are told of a truncation's statement.
+#[derive(Clone, Copy, Default)]
+pub struct TruncateOptions {
+    /// Whether it has `CASCADE`.
+    pub cascades: bool,
+    /// Whether it has `RESTART IDENTITY`.
+    pub restarts: bool,
+}
+
+impl TruncateOptions {
+    /// The options as the change log and `pgoutput` have them.
+    pub fn bits(self) -> u8 {
+        u8::from(self.cascades) + 2 * u8::from(self.restarts)
+    }
+
+    /// The reverse of [`TruncateOptions::bits`].
+    pub fn from_bits(bits: u8) -> TruncateOptions {
+        TruncateOptions {
+            cascades: bits & 1 != 0,
+            restarts: bits & 2 != 0,
+        }
+    }
 }
 
 impl Transaction {
@@ -81,10 +104,12 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
 
     /// Begins a table that is created with rows. Their number is not limited by the size of a transaction.
     pub fn new_table(self, name: &str, spec: TableSpec) -> Result<TableBuilder<'t, W>> {
-        match self.lock(name)? {
-            Some(_) => Err(EngineError::TableExists { table: name.into() }.into()),
-            None => TableBuilder::new(self, name, spec),
+        if self.lock(name)?.is_some() {
+            return Err(EngineError::TableExists { table: name.into() }.into());
         }
+        let mut builder = TableBuilder::new(self, name, spec)?;
+        builder.takes_inserts = true;
+        Ok(builder)
     }
 
     /// Begins a table with the same definition, which takes the place of this one when it is finished.
@@ -222,7 +247,19 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     ///
     /// Each comes with the next number of its auto-increment column, or with `None` to continue.
     pub fn truncate(self, tables: &[(&str, Option<i64>)]) -> Result<()> {
+        self.truncate_with(tables, TruncateOptions::default())
+    }
+
+    /// The same for a statement with options.
+    pub fn truncate_with(
+        self,
+        tables: &[(&str, Option<i64>)],
+        options: TruncateOptions,
+    ) -> Result<()> {
         self.atomically(|| {
+            let locked = tables.iter().map(|(name, _)| self.existing(name));
+            let locked = locked.collect::<Result<Vec<_>>>()?;
+            self.step(|engine, txn| engine.record_truncation(txn, &locked, options.bits()))?;
             for (name, first) in tables {
                 let table = self.existing(name)?;
                 let is_kept = |child: &&String| tables.iter().all(|(name, _)| name != child);
@@ -235,8 +272,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
                     }
                     .into());
                 }
-                let spec = self.marked(TableSpec::of(&table), &table, Replacement::Truncation)?;
-                let mut builder = TableBuilder::new(self, name, spec)?;
+                let mut builder = TableBuilder::new(self, name, TableSpec::of(&table))?;
                 builder.number_after(&table, *first)?;
                 builder.adopt()?;
             }
@@ -248,6 +284,24 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     pub fn restart_counter(self, name: &str, state: CounterState) -> Result<()> {
         self.begin_changes()?;
         self.step(|engine, txn| engine.restart_counter(txn, name, state))
+    }
+
+    /// Writes rows to a table that the consumers of replication slots do not get, or have got already.
+    pub(super) fn without_journal(
+        self,
+        table: &Table,
+        write: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
+        self.step(|_, txn| {
+            txn.pause_journal(table);
+            Ok(())
+        })?;
+        let written = write();
+        let resumed = self.step(|_, txn| {
+            txn.resume_journal();
+            Ok(())
+        });
+        written.and(resumed)
     }
 
     pub(super) fn copy_rows(

@@ -11,7 +11,6 @@ pub(crate) mod fill;
 pub(crate) mod mirror;
 pub(crate) mod numbers;
 pub(crate) mod replace;
-pub(crate) mod replacement;
 pub(crate) mod statistics;
 pub(crate) mod table_builder;
 mod validate;

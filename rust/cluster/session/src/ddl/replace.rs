@@ -5,13 +5,11 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use aurora_engine::{CheckSpec, EngineError, NewConstraint, Table, TableSpec};
 use aurora_page::Value;
 
 use crate::ddl::editor::SchemaEditor;
-use crate::ddl::replacement::Replacement;
 use crate::ddl::table_builder::{ExplicitValues, TableBuilder};
 use crate::error::{Error, Result};
 use crate::step::Waiter;
@@ -68,10 +66,6 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         mut convert: impl FnMut(Vec<Value>) -> Result<Vec<Value>>,
     ) -> Result<Arc<Table>> {
         let table = self.existing(name)?;
-        let spec = match self.txn.is_single_statement.load(Ordering::Relaxed) {
-            true => self.marked(spec, &table, Replacement::Rewrite)?,
-            false => spec,
-        };
         let mut build = |sort: Option<bool>| {
             let mut builder =
                 TableBuilder::new(self, name, with_proven_checks(spec.clone(), &table))?;

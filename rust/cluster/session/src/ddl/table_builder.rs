@@ -148,6 +148,13 @@ impl<W: Waiter> SchemaEditor<'_, W> {
         Ok(())
     }
 
+    fn assign_load(self, scratch: &Table, table: &Arc<Table>) -> Result<()> {
+        self.step(|_, txn| {
+            txn.assign_load(scratch, table);
+            Ok(())
+        })
+    }
+
     /// Inserts rows with one request for their locks. Returns false, with none inserted, if they must go one by one.
     /// That is also how the first bad row is found.
     fn insert_batch(self, table: &Arc<Table>, rows: &[Vec<Value>]) -> Result<bool> {
@@ -190,6 +197,9 @@ pub struct TableBuilder<'t, W: Waiter> {
     /// A table with checks that the next rows must pass, although the spec lacks them.
     pub(super) tested_by: Option<Arc<Table>>,
     tested_rows: u64,
+    /// Whether the consumers of replication slots get the next rows as inserts. Otherwise they are copies.
+    pub(super) takes_inserts: bool,
+    has_copies: bool,
 }
 
 impl<'t, W: Waiter> TableBuilder<'t, W> {
@@ -211,6 +221,8 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             continued: None,
             tested_by: None,
             tested_rows: 0,
+            takes_inserts: false,
+            has_copies: false,
         })
     }
 
@@ -272,6 +284,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             }
             self.tested_rows += 1;
         }
+        self.has_copies |= !self.takes_inserts;
         self.bytes += weight(&row);
         self.rows.push(row);
         let due = if self.fill.is_loading() {
@@ -298,9 +311,21 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             Ok::<_, Stop>(())
         });
         checked.map_err(|error| about(&self.name, error))?;
+        if self.takes_inserts {
+            txn.later_step(waiter, |engine, txn| {
+                engine.record_load(txn, (&self.name, scratch), &mut self.encoded.rows())
+            })?;
+        }
         self.rows.clear();
         self.bytes = 0;
         self.fill.load(&mut self.encoded)
+    }
+
+    /// Loads the rows so far. Later ones are copies.
+    pub(super) fn end_inserts(&mut self) -> Result<()> {
+        self.load()?;
+        self.takes_inserts = false;
+        Ok(())
     }
 
     /// Gives the table its name, and checks its foreign keys.
@@ -320,9 +345,14 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         })
     }
 
-    /// Gives its rows back, in place of making a table of them.
-    pub(super) fn into_rows(self, visit: &mut dyn FnMut(Vec<Value>) -> Result<()>) -> Result<()> {
+    /// Gives its rows back for inserts into `table`, in place of making a table of them.
+    pub(super) fn into_rows(
+        self,
+        table: &Arc<Table>,
+        visit: &mut dyn FnMut(Vec<Value>) -> Result<()>,
+    ) -> Result<()> {
         let (SchemaEditor { txn, waiter }, scratch) = (self.editor, self.fill.finish()?);
+        self.editor.assign_load(&scratch, table)?;
         // The transaction's own snapshot may be older than the load.
         let reader = Transaction::read_committed(txn.database(), waiter, None)?;
         reader.schema(waiter).visit_rows(&scratch, visit)?;
@@ -353,8 +383,14 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         for index in table.exclusions() {
             self.editor.check_exclusion(&table, index)?;
         }
+        let editor = self.editor;
+        editor.assign_load(&scratch, &table)?;
+        let insert = || editor.insert_all(&table, &self.rows, None);
+        match self.has_copies {
+            true => editor.without_journal(&table, insert)?,
+            false => insert()?,
+        }
         if !self.rows.is_empty() {
-            self.editor.insert_all(&table, &self.rows, None)?;
             self.editor
                 .step(|engine, txn| engine.check_constraints(txn))?;
         }

@@ -3,10 +3,10 @@
 //! A slot stores it with its position, and the decoder follows its changes in the log. So a consumer that is behind gets
 //! the changes of a table as they were published then, without a read of the past.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::Table;
+use aurora_engine::{RowImages, Table};
 use aurora_page::Value;
 use aurora_sql_catalog::publications::{Outline, Publication};
 use aurora_sql_catalog::{Catalog, FullName, Object, ObjectBody};
@@ -20,13 +20,8 @@ pub struct History {
     /// By OID.
     schemas: BTreeMap<u32, String>,
     pub publications: BTreeMap<u32, (String, Publication)>,
-    subscriptions: BTreeSet<u32>,
     /// The partitioned tables, by stable id.
     parents: BTreeMap<u64, Outline>,
-}
-
-fn is_subscription(object: &Object) -> bool {
-    matches!(object.body, ObjectBody::Subscription(_))
 }
 
 impl History {
@@ -60,16 +55,6 @@ impl History {
         found.map(|(oid, _)| *oid)
     }
 
-    /// Refuses a consumer that wants only the changes which no subscription has applied. The log does not tell them apart.
-    pub fn check_all_local(&self) -> Result<()> {
-        match self.subscriptions.is_empty() {
-            true => Ok(()),
-            false => Err(Error::unsupported(
-                "leaving out changes by their origin, in a database that has a subscription,",
-            )),
-        }
-    }
-
     /// A table, and then its ancestors.
     pub fn line(&self, table: &Table) -> Vec<Outline> {
         let parent = |of: &Outline| self.parents.get(&of.parent?).cloned();
@@ -86,7 +71,6 @@ impl History {
                 let named = (object.name.name.clone(), publication.clone());
                 self.publications.insert(object.oid, named);
             }
-            _ if is_subscription(object) => _ = self.subscriptions.insert(object.oid),
             _ => {}
         }
     }
@@ -107,7 +91,6 @@ impl History {
         for (oid, object) in changes {
             self.schemas.remove(oid);
             self.publications.remove(oid);
-            self.subscriptions.remove(oid);
             object.iter().for_each(|of| self.add_object(of));
         }
     }
@@ -120,25 +103,30 @@ impl History {
     }
 }
 
-/// Reads a row of the table of objects. Only the kinds of a [`History`] are kept.
-pub(super) fn changed_object(row: &[Value], exists: bool) -> Result<(u32, Option<Object>)> {
+fn unreadable() -> Error {
     let fault =
         "the change log has an SQL object that cannot be read; use the release that wrote it";
-    let unreadable = || Error::new(SqlState::DATA_CORRUPTED, fault);
-    let [Value::Int(oid), Value::Text(json)] = row else {
-        return Err(unreadable());
-    };
-    let object = exists
-        .then(|| serde_json::from_str::<Object>(json))
-        .transpose();
+    Error::new(SqlState::DATA_CORRUPTED, fault)
+}
+
+/// Reads an object. Only the kinds of a [`History`] are kept.
+pub(super) fn kept_object(json: Option<&str>) -> Result<Option<Object>> {
+    let object = json.map(serde_json::from_str::<Object>).transpose();
     let is_kept = |of: &Object| {
         matches!(
             of.body,
             ObjectBody::Database | ObjectBody::Schema | ObjectBody::Publication(_)
-        ) || is_subscription(of)
+        )
     };
-    Ok((
-        *oid as u32,
-        object.map_err(|_| unreadable())?.filter(is_kept),
-    ))
+    Ok(object.map_err(|_| unreadable())?.filter(is_kept))
+}
+
+/// The same for a change of the table of objects.
+pub(super) fn changed_object(row: &RowImages) -> Result<(u32, Option<Object>)> {
+    let Some([Value::Int(oid), Value::Text(json)]) = row.after.as_deref().or(row.before.as_deref())
+    else {
+        return Err(unreadable());
+    };
+    let json = row.after.is_some().then_some(json.as_str());
+    Ok((*oid as u32, kept_object(json)?))
 }

@@ -1,24 +1,18 @@
-//! The messages of `pg_logical_emit_message`. Each is a row of an internal table, so the change log has it in its
-//! transaction. Nobody reads the table, and later messages delete the committed rows.
+//! SQL's notes in a transaction's journal: the messages of `pg_logical_emit_message`, and the changes of the objects that
+//! decide what is published.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
-
-use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Table, TableSpec};
-use aurora_page::{DataType, Schema, Value};
+use aurora_datum::{Result, SqlState};
+use aurora_engine::{Malformed, VALUE_BYTES_MAX};
 use aurora_session::{Database, Host, Transaction, Via};
 use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{Object, ObjectBody};
+use aurora_sql_syntax::error::fail;
 
-pub(super) const MESSAGES_TABLE: &str = "aurora.internal.messages";
 /// The database of the message that a backtrack leaves in the log.
 pub(super) const BACKTRACK_MARK: u32 = 0;
-/// The committed rows are deleted once in so many messages, and before each large one.
-const TRIM_EVERY: i64 = 64;
-const LARGE_BYTES: usize = 64 << 10;
 
-/// Orders the messages of one transaction.
-static NEXT_NUMBER: AtomicI64 = AtomicI64::new(0);
+/// The first byte of the note about an object. That of a message says whether it is transactional.
+const OBJECT: u8 = 2;
 
 #[derive(Clone, Copy)]
 pub struct Message<'m> {
@@ -29,129 +23,86 @@ pub struct Message<'m> {
     pub content: &'m [u8],
 }
 
-impl<'m> Message<'m> {
-    pub(super) fn of(row: &'m [Value]) -> Option<Message<'m>> {
-        use Value::{Bool, Bytes, Int, Text};
-        let [
-            _,
-            _,
-            Int(database),
-            Bool(is_transactional),
-            Text(prefix),
-            Bytes(content),
-        ] = row
-        else {
-            return None;
+pub(super) enum Note<'m> {
+    Message(Message<'m>),
+    /// An OID with its new object as JSON, unless that is dropped.
+    Object(u32, Option<&'m str>),
+}
+
+impl<'m> Note<'m> {
+    pub fn decode(note: &'m [u8]) -> Result<Note<'m>> {
+        let decode = || {
+            let (kind, rest) = note.split_first()?;
+            let (oid, rest) = rest.split_first_chunk()?;
+            let oid = u32::from_le_bytes(*oid);
+            if *kind == OBJECT {
+                let json = std::str::from_utf8(rest).ok()?;
+                return Some(Note::Object(oid, (!json.is_empty()).then_some(json)));
+            }
+            let (length, rest) = rest.split_first_chunk()?;
+            let (prefix, content) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+            Some(Note::Message(Message {
+                database: oid,
+                is_transactional: *kind != 0,
+                prefix: std::str::from_utf8(prefix).ok()?,
+                content,
+            }))
         };
-        Some(Message {
-            database: *database as u32,
-            is_transactional: *is_transactional,
-            prefix,
-            content,
-        })
+        decode().ok_or(Malformed("note")).or_sql()
     }
 }
 
-fn table_in(txn: &Transaction, waiter: Via<'_>) -> Result<Option<Arc<Table>>> {
-    (txn.later_step(waiter, |engine, txn| engine.table_in(txn, MESSAGES_TABLE))).or_sql()
+fn record(txn: &Transaction, waiter: Via<'_>, note: &[u8]) -> Result<()> {
+    (txn.later_step(waiter, |engine, txn| engine.record_note(txn, note))).or_sql()
 }
 
-/// A transaction of its own. The mark of a backtrack is written to a read-only cluster too.
-fn begin(db: &Database, waiter: Via<'_>, is_mark: bool) -> Result<Transaction> {
-    let txn = Transaction::read_committed(db, waiter, None).or_sql()?;
-    if is_mark {
-        txn.become_applier(&|| false).or_sql()?;
-    }
-    Ok(txn)
-}
-
-/// Creates the table, unless it exists.
-pub(super) fn create_table(db: &Database, waiter: Via<'_>, is_mark: bool) -> Result<()> {
-    let txn = begin(db, waiter, is_mark)?;
-    if table_in(&txn, waiter)?.is_some() {
-        return Ok(());
-    }
-    let columns = [
-        ("sender", DataType::Int64),
-        ("number", DataType::Int64),
-        ("database", DataType::Int64),
-        ("is_transactional", DataType::Bool),
-        ("prefix", DataType::Text),
-        ("content", DataType::Bytes),
-    ];
-    let schema = Schema::not_null(&columns, 2).expect("the columns have different names");
-    db.allow_format_17(waiter).or_sql()?;
-    (txn.schema(waiter)
-        .ensure_table(MESSAGES_TABLE, &TableSpec::new(schema)))
-    .or_sql()?;
-    txn.commit(waiter).or_sql().map(drop)
-}
-
-fn trim(db: &Database, waiter: Via<'_>, table: &Arc<Table>) -> aurora_session::Result<()> {
-    let (txn, mut keys) = (Transaction::read_committed(db, waiter, None)?, Vec::new());
-    txn.schema(waiter).visit_rows(table, &mut |row| {
-        keys.push(table.key_of(&row)?);
-        Ok(())
-    })?;
-    for key in keys {
-        txn.step(waiter, |engine, txn| engine.delete(txn, table, &key))?;
-    }
-    txn.commit(waiter).map(drop)
-}
-
-fn insert(
+/// Notes that an object is replaced by `new`, or dropped. Its row is only written by the commit, which is too late for the
+/// transaction's own changes.
+pub fn note_object(
     txn: &Transaction,
     waiter: Via<'_>,
-    table: &Arc<Table>,
-    message: Message<'_>,
+    object: &Object,
+    new: Option<&Object>,
 ) -> Result<()> {
-    let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
-    if number % TRIM_EVERY == 0 || message.content.len() >= LARGE_BYTES {
-        // The next trim takes the rows that stay.
-        let _ = trim(txn.database(), waiter, table);
+    if !matches!(object.body, ObjectBody::Schema | ObjectBody::Publication(_)) {
+        return Ok(());
     }
-    // No other process has had the same pair, and a transaction's messages sort in the order of their calls.
-    let now_us = txn.database().cluster().or_sql()?.now_us();
-    let sender = txn.id().unwrap_or(0) ^ (u64::from(std::process::id()) << 40);
-    let row = vec![
-        Value::Int(sender as i64),
-        Value::Int(now_us.wrapping_add(number)),
-        Value::Int(message.database.into()),
-        Value::Bool(message.is_transactional),
-        Value::Text(message.prefix.to_owned()),
-        Value::Bytes(message.content.to_vec()),
-    ];
-    (txn.later_step(waiter, |engine, txn| engine.insert(txn, table, row.clone()))).or_sql()?;
-    Ok(())
+    let json = new.map_or(String::new(), |new| serde_json::json!(new).to_string());
+    let note = [&[OBJECT][..], &object.oid.to_le_bytes(), json.as_bytes()].concat();
+    record(txn, waiter, &note)
 }
 
-/// Commits a message at once.
+impl Message<'_> {
+    fn record(self, txn: &Transaction, waiter: Via<'_>) -> Result<()> {
+        if (self.prefix.len() + self.content.len()) as u64 > VALUE_BYTES_MAX {
+            let megabytes = VALUE_BYTES_MAX >> 20;
+            let fault = format!("the message exceeds {megabytes} MB; send it in parts");
+            return fail(SqlState::PROGRAM_LIMIT_EXCEEDED, fault);
+        }
+        let mut note = vec![u8::from(self.is_transactional)];
+        note.extend(self.database.to_le_bytes());
+        note.extend((self.prefix.len() as u32).to_le_bytes());
+        note.extend_from_slice(self.prefix.as_bytes());
+        note.extend_from_slice(self.content);
+        record(txn, waiter, &note)
+    }
+}
+
+/// Commits a message at once. The mark of a backtrack is written to a read-only cluster too.
 pub(super) fn emit_alone(db: &Database, host: &dyn Host, message: Message<'_>) -> Result<()> {
-    let (waiter, is_mark) = (Via(host), message.database == BACKTRACK_MARK);
-    create_table(db, waiter, is_mark)?;
-    let txn = begin(db, waiter, is_mark)?;
-    emit_in(&txn, waiter, message)?;
+    let waiter = Via(host);
+    let txn = Transaction::read_committed(db, waiter, None).or_sql()?;
+    if message.database == BACKTRACK_MARK {
+        txn.become_applier(&|| false).or_sql()?;
+    }
+    message.record(&txn, waiter)?;
     txn.commit(waiter).or_sql().map(drop)
-}
-
-fn emit_in(txn: &Transaction, waiter: Via<'_>, message: Message<'_>) -> Result<()> {
-    let table = table_in(txn, waiter)?.ok_or_else(|| {
-        let fault = "the table of logical messages is newer than this transaction; run it again";
-        Error::new(SqlState::SERIALIZATION_FAILURE, fault)
-    })?;
-    insert(txn, waiter, &table, message)
 }
 
 /// Sends a message with the commit of `txn` if it is transactional, or else at once.
 pub fn emit_message(txn: &Transaction, host: &dyn Host, message: Message<'_>) -> Result<()> {
-    let (db, waiter) = (txn.database(), Via(host));
-    if !message.is_transactional {
-        return emit_alone(db, host, message);
+    match message.is_transactional {
+        true => message.record(txn, Via(host)),
+        false => emit_alone(txn.database(), host, message),
     }
-    if table_in(txn, waiter)?.is_none() {
-        create_table(db, waiter, false)?;
-        db.catch_up(waiter).or_sql()?;
-        (txn.later_step(waiter, |engine, txn| engine.move_snapshot(txn))).or_sql()?;
-    }
-    emit_in(txn, waiter, message)
 }

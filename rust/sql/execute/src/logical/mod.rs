@@ -5,32 +5,36 @@
 //! | module | contents |
 //! |---|---|
 //! | `lsn` | the LSNs of commits and changes |
-//! | `order` | an order of a commit's row changes that unique keys accept |
-//! | `messages` | `pg_logical_emit_message` |
-//! | `rewrites` | tells a rewrite of a table from changes of its rows |
+//! | `order` | an order of a commit's net changes that unique keys accept |
+//! | `messages` | `pg_logical_emit_message`, and the other notes in a journal |
 //! | `history` | the publications and partitioned tables at a position |
 //! | `slot` | the stored form of slots |
+//! | `journals` | has transactions keep their changes in order while there are slots |
 //! | `slots` | creates, takes, lists and drops slots |
+//! | `progress` | moves a slot to what its consumer has confirmed |
 //! | `relation` | a table as the plugins see it |
 //! | `plugins` | the formats: `pgoutput`, `wal2json` and `test_decoding` |
-//! | `decoder` | takes the entries of the log through a plugin |
+//! | `sender` | gives a plugin the changes of one commit |
+//! | `decoder` | follows the log for a slot |
 
 mod decoder;
 mod history;
+mod journals;
 mod lsn;
 mod messages;
 mod order;
 mod plugins;
+mod progress;
 mod relation;
-mod rewrites;
+mod sender;
 mod slot;
 mod slots;
 
 pub use decoder::Decoder;
 pub use lsn::{current_lsn, end_lsn};
-pub use messages::{Message, emit_message};
+pub use messages::{Message, emit_message, note_object};
 pub use order::{RowStep, visit_load_in_order, visit_rows_in_order};
 pub use plugins::{PluginOption, Sent, Sink, flag_value, option_flag};
-pub use rewrites::Rewrites;
+pub use progress::Progress;
 pub use slot::{KeptSlots, Slot, drop_slots_of};
 pub use slots::{HeldSlot, NewSlot, Slots, check_slot_name};

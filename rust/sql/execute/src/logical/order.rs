@@ -1,4 +1,5 @@
-//! Orders the row changes of a commit so that a consumer can apply them one by one.
+//! Orders the net changes of a commit so that a consumer can apply them one by one. That is for the binary log, and for
+//! the slots if a commit has no journal.
 //!
 //! The change log has the net change of each row, in key order. A consumer checks unique keys after each row. So deletes
 //! come first and inserts last, and an update whose old value another row may take is *split* into both.

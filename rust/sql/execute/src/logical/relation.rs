@@ -4,13 +4,12 @@ use std::cell::OnceCell;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, Type};
-use aurora_engine::{Index, IndexSource, RowImages, Table};
-use aurora_page::{KeyBuf, Value, encode_key_values};
+use aurora_engine::{RowImages, Table};
+use aurora_page::Value;
 use aurora_session::Via;
 use aurora_sql_catalog::publications::Outline;
 use aurora_sql_catalog::{EngineCatalog, SqlColumn};
 use aurora_sql_system::Directory;
-use rustc_hash::FxHashSet;
 
 use super::history::History;
 use super::slots::Slots;
@@ -67,23 +66,8 @@ pub(super) struct Relation {
     /// The table, and then its ancestors.
     pub line: Vec<Outline>,
     pub columns: Vec<Column>,
-    /// The indexes in which two rows can conflict, and the positions of the columns that they read.
-    unique: Vec<Arc<Index>>,
+    /// The positions of the columns of the indexes in which two rows can conflict.
     unique_columns: Vec<usize>,
-}
-
-/// The key of a row in a unique index. `None` if it conflicts with no other, or cannot be told by its key.
-fn unique_key(index: &Index, row: &[Value]) -> Option<KeyBuf> {
-    let parts = index.parts().zip(index.tree.schema.columns());
-    let values = parts.map(|((source, _), column)| match source {
-        IndexSource::Column(at) => Some(row[usize::from(*at)].clone()),
-        IndexSource::Expr(expr) => expr.value_for(column, &|at| row[at].as_ref()).ok(),
-    });
-    let values = values.collect::<Option<Vec<_>>>()?;
-    if !index.def.nulls_equal && values.iter().any(Value::is_null) {
-        return None;
-    }
-    encode_key_values(&index.tree.schema, &values).ok()
 }
 
 impl Relation {
@@ -104,16 +88,14 @@ impl Relation {
             .indexes
             .iter()
             .filter(|of| of.def.unique || of.is_exclusion());
-        let unique = Vec::from_iter(unique.cloned());
         let positions = 0..table.schema.columns().len();
         Ok(Relation {
             table: table.clone(),
             line,
             columns,
             unique_columns: Vec::from_iter(
-                positions.filter(|at| unique.iter().any(|of| of.reads(*at))),
+                positions.filter(|at| unique.clone().any(|of| of.reads(*at))),
             ),
-            unique,
         })
     }
 
@@ -131,45 +113,12 @@ impl Relation {
     }
 
     pub fn has_unique_keys(&self) -> bool {
-        !self.unique.is_empty()
+        !self.unique_columns.is_empty()
     }
 
     /// Whether an update changes what a unique key holds.
     pub fn moves_unique(&self, row: &RowImages) -> bool {
         let both = row.before.as_ref().zip(row.after.as_ref());
         both.is_some_and(|(old, new)| self.unique_columns.iter().any(|at| old[*at] != new[*at]))
-    }
-
-    /// The updates among some rows whose old value in a unique key another update takes, by their addresses.
-    pub fn displaced(&self, rows: &[RowImages]) -> FxHashSet<*const RowImages> {
-        let mut found = FxHashSet::default();
-        if !self.has_unique_keys() || rows.len() < 2 {
-            return found;
-        }
-        let moving = Vec::from_iter(rows.iter().filter(|row| self.moves_unique(row)));
-        for index in self.unique.iter().filter(|_| moving.len() > 1) {
-            if index.is_exclusion() {
-                found.extend(moving.iter().map(|row| std::ptr::from_ref(*row)));
-                continue;
-            }
-            let keys = |row: &RowImages| {
-                [&row.before, &row.after].map(|image| unique_key(index, image.as_deref()?))
-            };
-            // A row can also enter or leave a partial index with the same key.
-            let changed = (moving.iter().map(|row| (*row, keys(row))))
-                .filter(|(_, [old, new])| old != new || index.filter().is_some());
-            let changed = Vec::from_iter(changed);
-            let mut takers = rustc_hash::FxHashMap::<&KeyBuf, usize>::default();
-            for new in changed.iter().filter_map(|(_, [_, new])| new.as_ref()) {
-                *takers.entry(new).or_default() += 1;
-            }
-            for (row, [old, new]) in &changed {
-                let count = old.as_ref().and_then(|old| takers.get(old)).copied();
-                if count.unwrap_or(0) > usize::from(old == new) {
-                    found.insert(std::ptr::from_ref(*row));
-                }
-            }
-        }
-        found
     }
 }

@@ -165,6 +165,10 @@ impl<'a> SlotTable<'a> {
         slots.ok_or_else(|| Error::new(SqlState::DATA_CORRUPTED, fault))
     }
 
+    pub fn has_rows(&self) -> Result<bool> {
+        Ok(!self.slots()?.is_empty())
+    }
+
     /// The stored position of a slot.
     pub fn position_of(&self, name: &str) -> Result<Option<u64>> {
         let key = self.table.key(&[Value::Text(name.to_owned())]).or_sql()?;

@@ -4,12 +4,12 @@
 //! and it ends with its process.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_datum::custom::LogPosition;
 use aurora_datum::{Context, Datum, Error, NAME_BYTES_MAX, Result, SqlState, Type};
-use aurora_engine::{LockMode, LockWaitPolicy, LogHold};
-use aurora_session::{Database, Host, Transaction, Via, admin, block};
+use aurora_engine::{LockMode, LockWaitPolicy, LogHold, Order};
+use aurora_session::{Database, Host, Interruptible, Transaction, Via, admin, block};
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::{EngineCatalog, Objects, living_role, missing, present_objects};
 use aurora_sql_syntax::ObjectKind;
@@ -19,12 +19,15 @@ use aurora_sql_system::settings::{Settings, parse_number};
 use aurora_sql_system::{Directory, Rows};
 
 use super::history::History;
+use super::journals;
 use super::lsn::end_lsn;
 use super::slot::{Loss, Slot, SlotTable, loss_at};
 
 const LOCK_PREFIX: &str = "aurora.internal.slot.";
 /// As `max_replication_slots` shows it.
 const SLOTS_MAX: usize = 256;
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(5);
+const NAME_PAUSE: Duration = Duration::from_millis(5);
 const PLUGINS: [&str; 3] = ["pgoutput", "wal2json", "test_decoding"];
 
 fn lock_name(slot: &str) -> String {
@@ -58,6 +61,8 @@ pub struct NewSlot<'n> {
     pub is_temporary: bool,
     pub two_phase: bool,
     pub failover: bool,
+    /// The id of the transaction whose statement creates it, if there is one.
+    pub creator: Option<u64>,
 }
 
 /// A slot that nobody else can use.
@@ -172,6 +177,9 @@ impl Slots<'_> {
                 self.unlock(holder);
             }
         }
+        if slots.is_empty() {
+            journals::end_if_unused(&self.db, self.host)?;
+        }
         Ok(slots)
     }
 
@@ -217,18 +225,22 @@ impl Slots<'_> {
         }
         let message = format!("replication slot \"{}\" already exists", new.name);
         let taken = || Error::new(SqlState::DUPLICATE_OBJECT, message.clone());
-        let others = self.sweep()?;
-        if others.iter().any(|slot| slot.name() == new.name) {
-            return Err(taken());
-        } else if others.len() >= SLOTS_MAX {
-            return fail(
-                SqlState("53400"),
-                "all replication slots are in use; drop one",
-            );
-        }
-        let holder = self
-            .lock(new.name, LockWaitPolicy::NoWait)?
-            .ok_or_else(taken)?;
+        let holder = loop {
+            let others = self.sweep()?;
+            if others.iter().any(|slot| slot.name() == new.name) {
+                return Err(taken());
+            } else if others.len() >= SLOTS_MAX {
+                return fail(
+                    SqlState("53400"),
+                    "all replication slots are in use; drop one",
+                );
+            } else if let Some(holder) = self.lock(new.name, LockWaitPolicy::NoWait)? {
+                break holder;
+            }
+            // Another session is about to store a slot of this name, or has just deleted one.
+            self.host.check_interrupt().or_sql()?;
+            std::thread::sleep(NAME_PAUSE);
+        };
         if SlotTable::for_change(&self.db, self.host)?
             .position_of(new.name)?
             .is_some()
@@ -267,7 +279,9 @@ impl Slots<'_> {
 
     fn finish_creation(&self, held: &mut HeldSlot, snapshot: &Transaction) -> Result<()> {
         let log = snapshot.change_log(Via(self.host)).or_sql()?;
-        let Some(log) = log.filter(|log| log.last >= held.slot.hold.position) else {
+        // Someone may have switched the log off and on again.
+        let is_ordered = journals::order_in(snapshot, self.host)? == Some(Order::Required);
+        let Some(log) = log.filter(|log| is_ordered && log.last >= held.slot.hold.position) else {
             return Err(Loss::Removed.error(held.slot.name()));
         };
         let catalog = EngineCatalog::of(snapshot, Via(self.host))?;
@@ -278,13 +292,17 @@ impl Slots<'_> {
     }
 
     /// Creates a slot. Its changes begin just after the snapshot of the transaction that `begin` gives, which must be a
-    /// new one. Returns that, and the slot's LSN.
+    /// new one. Returns that, and the slot's LSN. A cluster's only slot waits for the transactions that have written.
     pub fn create(
         &self,
         new: &NewSlot<'_>,
         begin: impl FnOnce() -> Result<Arc<Transaction>>,
     ) -> Result<(Arc<Transaction>, u64)> {
         let mut held = self.reserve(new)?;
+        if let Err(error) = journals::require(&self.db, self.host, new.creator) {
+            self.abandon(held);
+            return Err(error);
+        }
         held.slot.is_temporary = new.is_temporary;
         let snapshot = begin()?;
         self.finish_creation(&mut held, &snapshot)?;
@@ -320,6 +338,7 @@ impl Slots<'_> {
             is_temporary: is_temporary.unwrap_or(old.is_temporary),
             two_phase: false,
             failover: false,
+            creator: None,
         };
         let mut held = self.reserve(&new)?;
         // Until the copy is stored at its position, only the source keeps the changes.
@@ -456,7 +475,27 @@ impl Slots<'_> {
     fn delete(&self, held: HeldSlot) -> Result<()> {
         let table = SlotTable::for_change(&self.db, self.host)?;
         table.delete(held.slot.name())?;
-        table.commit().map(|()| self.unlock(held.holder))
+        table.commit()?;
+        self.unlock(held.holder);
+        journals::end_if_unused(&self.db, self.host)
+    }
+
+    /// Deletes a slot whose creation was interrupted. The next sweep makes up for a failure.
+    fn abandon(&self, held: HeldSlot) {
+        let _ = self.despite_interrupt(|slots| slots.delete(held));
+    }
+
+    /// Does work that only a timeout stops, for a session that may have been interrupted.
+    pub(super) fn despite_interrupt<T>(&self, work: impl FnOnce(&Slots<'_>) -> T) -> T {
+        let began = Instant::now();
+        let is_late = || began.elapsed() > CLEANUP_TIMEOUT;
+        work(&Slots {
+            db: self.db.clone(),
+            settings: self.settings.clone(),
+            context: self.context.clone(),
+            host: &Interruptible(&is_late),
+            with_present_names: self.with_present_names,
+        })
     }
 
     pub fn drop_slot(&self, name: &str, waits: bool) -> Result<()> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::{SchemaChange, Table};
+use aurora_session::TruncateOptions;
 use aurora_sql_catalog::{Serial, short_name};
 use aurora_sql_syntax::Privileges;
 use sqlparser::ast;
@@ -53,6 +54,7 @@ impl Ddl<'_> {
                 "this option of TRUNCATE",
             ),
         ])?;
+        let cascades = *cascade == Some(ast::CascadeOption::Cascade);
         let restarts = *identity == Some(ast::TruncateIdentityOption::Restart);
         let check = |table: &Arc<Table>| {
             self.require_on(table, Privileges::TRUNCATE)?;
@@ -86,7 +88,7 @@ impl Ddl<'_> {
         while !self.settings.mirrors_source()
             && let Some((parent, child)) = outside_child(&tables)
         {
-            if *cascade != Some(ast::CascadeOption::Cascade) {
+            if !cascades {
                 let message = format!(
                     "cannot truncate table \"{parent}\", because table \"{child}\" references it; truncate both, or use CASCADE"
                 );
@@ -109,7 +111,7 @@ impl Ddl<'_> {
             .iter()
             .map(|table| (table.name.as_str(), first_number(table, restarts)))
             .collect();
-        self.truncate_with_triggers(&tables)
+        self.truncate_with_triggers(&tables, TruncateOptions { cascades, restarts })
     }
 }
 

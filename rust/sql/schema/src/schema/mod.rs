@@ -42,7 +42,6 @@ use aurora_sql_catalog::{
     Catalog, EngineCatalog, FullName, HostTables, ObjectStates, SearchPath, SqlColumn, SqlTable,
     column_subject, count_catalog_work, no_relation,
 };
-use aurora_sql_execute::logical::Rewrites;
 use aurora_sql_execute::{evaluating, routine_depth};
 use aurora_sql_plan::Expr;
 use aurora_sql_plan::executor::Evaluate;
@@ -336,9 +335,6 @@ impl<'a> Ddl<'a> {
     }
 
     fn apply_alter(&self, table: &str, alter: Alter) -> Result<()> {
-        if let Alter::Rename { to } = &alter {
-            Rewrites::carry_changes(self.txn, self.waiter, table, to)?;
-        }
         self.change(table, SchemaChange::Alter(alter))
     }
 

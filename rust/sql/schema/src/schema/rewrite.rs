@@ -7,7 +7,6 @@ use aurora_engine::{Alter, IndexOn, IndexSpec, ReferenceSpec, TableSpec};
 use aurora_page::{Schema, Value};
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
-use aurora_sql_execute::logical::Rewrites;
 use aurora_sql_execute::with_present_names;
 use aurora_sql_plan::Expr;
 use aurora_sql_system::contains_nulls;
@@ -332,7 +331,6 @@ pub(super) fn copy_rows(
         };
         let mut failure: Option<Error> = None;
         let explicit = ddl.settings.explicit_values();
-        Rewrites::carry_changes(ddl.txn, ddl.waiter, table.name(), table.name())?;
         let rewritten = ddl.edit().rewrite(
             table.name(),
             (spec, start, explicit),
@@ -346,7 +344,6 @@ pub(super) fn copy_rows(
             },
         );
         let new = failure.map_or_else(|| rewritten.or_sql(), Err)?;
-        Rewrites::add(ddl.txn, ddl.waiter, table.table(), &new)?;
         let is_changed = |at: &usize| !kept.contains(&new.schema.columns()[*at].id);
         for check in &new.checks {
             if new.definition.is_validated(&check.name)

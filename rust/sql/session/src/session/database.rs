@@ -13,7 +13,6 @@ use aurora_sql_catalog::mysql::Collation;
 use aurora_sql_catalog::routines::HostFunctions;
 use aurora_sql_catalog::{EngineCatalog, Identity, SearchPath};
 use aurora_sql_execute::Timed;
-use aurora_sql_execute::logical::Rewrites;
 use aurora_sql_planner::SampleCache;
 use aurora_sql_system::client::{Activities, Claims};
 use aurora_sql_system::settings::Settings;
@@ -276,7 +275,6 @@ fn commit_host<'a>(host: &'a dyn Host, settings: &Settings) -> Timed<'a> {
 
 pub(super) fn submit(txn: &Transaction, host: &dyn Host, settings: &Settings) -> Result<Submitted> {
     let host = &commit_host(host, settings);
-    Rewrites::mark(txn, Via(host))?;
     txn.submit(Via(host)).or_sql()
 }
 

@@ -17,7 +17,7 @@ use super::object_names::with_present_names;
 use crate::execute::env::Env;
 use crate::execute::host::Timed;
 use crate::logical::{
-    Decoder, Message, NewSlot, PluginOption, Sent, Sink, Slots, current_lsn, emit_message,
+    Decoder, Message, NewSlot, PluginOption, Progress, Sent, Sink, Slots, current_lsn, emit_message,
 };
 
 #[rustfmt::skip]
@@ -115,6 +115,7 @@ fn create(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Rows> {
         is_temporary: is_on(2),
         two_phase: is_on(3),
         failover: is_on(4),
+        creator: env.run.transaction()?.id(),
     };
     let slots = env.slots()?;
     let (_, lsn) = slots.create(&new, || slots.view())?;
@@ -140,13 +141,13 @@ impl Sink for Collector<'_> {
             data,
         ]);
         if aurora_memory::is_short() {
-            self.poll()
+            self.waiter.check()
         } else {
             Ok(())
         }
     }
 
-    fn poll(&mut self) -> Result<()> {
+    fn poll(&mut self, _: &mut Progress<'_>) -> Result<()> {
         self.waiter.check()
     }
 }
@@ -160,7 +161,7 @@ fn decode(
 ) -> Result<()> {
     let limit = limit.min(decoder.known_end());
     while decoder.sent() < limit && sink.rows.len() < rows_max && decoder.advance(limit, sink)? {
-        sink.poll()?;
+        sink.waiter.check()?;
     }
     Ok(())
 }
@@ -196,8 +197,8 @@ fn changes(env: &mut Env<'_, '_>, a: &[Datum], is_binary: bool, consumes: bool) 
         }
         let mut sink = Collector { rows: Rows::new(), is_binary, waiter };
         decode(&mut decoder, limit, rows_max.unwrap_or(usize::MAX), &mut sink)?;
-        if consumes && decoder.confirm(u64::MAX) {
-            slots.store(decoder.held())?;
+        if consumes && decoder.progress.confirm(u64::MAX) {
+            slots.store(decoder.progress.held)?;
         }
         Ok(sink.rows)
     })
@@ -222,12 +223,12 @@ fn advance(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Rows> {
             waiter,
         };
         decode(&mut decoder, target, usize::MAX, &mut sink)?;
-        if decoder.confirm(target) {
-            slots.store(decoder.held())?;
+        if decoder.progress.confirm(target) {
+            slots.store(decoder.progress.held)?;
         }
         Ok(vec![vec![
             a[0].clone(),
-            lsn_datum(decoder.held().slot.confirmed),
+            lsn_datum(decoder.progress.held.slot.confirmed),
         ]])
     })
 }

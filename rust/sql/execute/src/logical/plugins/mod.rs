@@ -4,15 +4,18 @@ mod pgoutput;
 mod test_decoding;
 mod wal2json;
 
+use std::borrow::Cow;
 use std::rc::Rc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
 use aurora_engine::LogEntry;
+use aurora_session::TruncateOptions;
 
 use super::history::History;
 use super::lsn::end_lsn;
 use super::messages::Message;
 use super::order::RowStep;
+use super::progress::Progress;
 use super::relation::{Names, Relation};
 
 /// A name, with its value if it has one.
@@ -32,8 +35,8 @@ pub struct Sent<'s> {
 pub trait Sink {
     fn send(&mut self, sent: Sent<'_>) -> Result<()>;
 
-    /// Called now and then during a long commit.
-    fn poll(&mut self) -> Result<()>;
+    /// Called now and then during a long commit. Earlier commits may be confirmed meanwhile.
+    fn poll(&mut self, progress: &mut Progress<'_>) -> Result<()>;
 }
 
 #[derive(Clone, Copy)]
@@ -43,13 +46,17 @@ pub(super) struct Commit {
     pub time_us: i64,
     pub lsn: u64,
     pub end: u64,
+    /// The OID of the subscription that has applied it.
+    pub origin: Option<u32>,
 }
 
 impl Commit {
     pub fn of(entry: &LogEntry) -> Commit {
         /// The lower ones are reserved.
         const FIRST_XID: u64 = 3;
+        let origin = (entry.journal.as_ref()).and_then(|journal| journal.origin.first_chunk());
         Commit {
+            origin: origin.map(|oid| u32::from_le_bytes(*oid)),
             xid: (FIRST_XID + entry.position % (u64::from(u32::MAX) - FIRST_XID)) as u32,
             time_us: entry.time_us,
             lsn: end_lsn(entry.position) - 1,
@@ -64,7 +71,8 @@ pub(super) struct Output<'o, 'a> {
     /// The piece that is being written.
     pub buffer: &'o mut Vec<u8>,
     pub names: &'o Names<'a>,
-    pub history: &'o History,
+    /// The catalog at the present change.
+    pub history: Cow<'o, History>,
     pub commit: Commit,
     /// That of the present change.
     pub lsn: u64,
@@ -108,6 +116,9 @@ impl Output<'_, '_> {
 pub(super) trait Plugin {
     fn is_binary(&self) -> bool;
 
+    /// Whether it leaves out the commits that a subscription has applied.
+    fn is_only_local(&self) -> bool;
+
     /// Forgets what it has derived from relations and from the history.
     fn forget(&mut self);
 
@@ -125,7 +136,12 @@ pub(super) trait Plugin {
         out: &mut Output<'_, '_>,
     ) -> Result<()>;
 
-    fn truncate(&mut self, relations: &[Rc<Relation>], out: &mut Output<'_, '_>) -> Result<()>;
+    fn truncate(
+        &mut self,
+        relations: &[Rc<Relation>],
+        options: TruncateOptions,
+        out: &mut Output<'_, '_>,
+    ) -> Result<()>;
 
     fn message(&mut self, message: &Message<'_>, out: &mut Output<'_, '_>) -> Result<()>;
 

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use aurora_datum::{EPOCH_US, Error, Result, SqlState, Type};
 use aurora_page::Value;
 use aurora_scan::expr::{BoundExpr, ColumnName, Expr};
+use aurora_session::TruncateOptions;
 use aurora_sql_catalog::PG_CATALOG;
 use aurora_sql_catalog::publications::{Listing, Operation, Outline, Publication, RowFilter};
 use aurora_sql_syntax::error::{fail, syntax_error};
@@ -231,7 +232,7 @@ impl PgOutput {
     }
 
     fn make_plan(&self, relation: &Relation, out: &Output<'_, '_>) -> Result<Option<Plan>> {
-        let (history, line) = (out.history, Vec::from_iter(&relation.line));
+        let (history, line) = (&*out.history, Vec::from_iter(&relation.line));
         let asked =
             (history.publications.iter()).filter(|(_, (name, _))| self.publications.contains(name));
         let mut placed = Vec::from_iter(asked.filter_map(|(oid, (_, publication))| {
@@ -300,9 +301,6 @@ impl PgOutput {
     fn plan(&mut self, relation: &Rc<Relation>, out: &Output<'_, '_>) -> Result<Option<Rc<Plan>>> {
         if let Some(plan) = self.plans.get(&Rc::as_ptr(relation)) {
             return Ok(plan.clone());
-        }
-        if self.is_only_local {
-            out.history.check_all_local()?;
         }
         self.warn_of_missing(out);
         let plan = self.make_plan(relation, out)?.map(Rc::new);
@@ -385,6 +383,14 @@ fn begin(out: &mut Output<'_, '_>) -> Result<()> {
     out.buffer
         .extend((out.commit.time_us - EPOCH_US).to_be_bytes());
     out.buffer.extend(out.commit.xid.to_be_bytes());
+    let Some(origin) = out.commit.origin else {
+        return out.send();
+    };
+    out.send_as(true)?;
+    // A subscription may join several commits of its source, so there is no one LSN to give.
+    out.buffer.push(b'O');
+    out.buffer.extend(0_u64.to_be_bytes());
+    out.put(&format!("pg_{origin}\0"));
     out.send()
 }
 
@@ -434,6 +440,10 @@ impl Plan {
 impl Plugin for PgOutput {
     fn is_binary(&self) -> bool {
         true
+    }
+
+    fn is_only_local(&self) -> bool {
+        self.is_only_local
     }
 
     fn forget(&mut self) {
@@ -487,7 +497,12 @@ impl Plugin for PgOutput {
         out.send()
     }
 
-    fn truncate(&mut self, relations: &[Rc<Relation>], out: &mut Output<'_, '_>) -> Result<()> {
+    fn truncate(
+        &mut self,
+        relations: &[Rc<Relation>],
+        options: TruncateOptions,
+        out: &mut Output<'_, '_>,
+    ) -> Result<()> {
         let mut oids = Vec::new();
         for relation in relations {
             let is_sent =
@@ -502,8 +517,7 @@ impl Plugin for PgOutput {
         }
         out.buffer.push(b'T');
         out.buffer.extend((oids.len() as u32).to_be_bytes());
-        // The log does not tell whether the statement had CASCADE or RESTART IDENTITY.
-        out.buffer.push(0);
+        out.buffer.push(options.bits());
         out.buffer
             .extend(oids.into_iter().flat_map(u32::to_be_bytes));
         out.send()

@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use aurora_datum::{Modifier, Result, Type, quoted};
 use aurora_page::Value;
+use aurora_session::TruncateOptions;
 
 use super::{Output, Plugin, PluginOption, is_number, option_flag, unknown_option};
 use crate::logical::messages::Message;
@@ -96,6 +97,10 @@ impl Plugin for TestDecoding {
         self.is_binary
     }
 
+    fn is_only_local(&self) -> bool {
+        self.is_only_local
+    }
+
     fn forget(&mut self) {
         self.selected = None;
     }
@@ -106,9 +111,6 @@ impl Plugin for TestDecoding {
             .as_ref()
             .is_some_and(|of| Rc::ptr_eq(of, relation))
         {
-            if self.is_only_local {
-                out.history.check_all_local()?;
-            }
             let directory = out.names.directory()?;
             self.labels = Vec::from_iter(relation.columns.iter().map(|of| {
                 let ty = directory.type_text(of.sql.declared().0, Modifier::None);
@@ -160,10 +162,21 @@ impl Plugin for TestDecoding {
         out.send()
     }
 
-    fn truncate(&mut self, relations: &[Rc<Relation>], out: &mut Output<'_, '_>) -> Result<()> {
+    fn truncate(
+        &mut self,
+        relations: &[Rc<Relation>],
+        options: TruncateOptions,
+        out: &mut Output<'_, '_>,
+    ) -> Result<()> {
         self.begin(out)?;
         let names = Vec::from_iter(relations.iter().map(|of| table_name(of)));
-        out.put(&format!("table {}: TRUNCATE: (no-flags)", names.join(", ")));
+        let flags = match (options.restarts, options.cascades) {
+            (true, true) => "restart_seqs cascade",
+            (true, false) => "restart_seqs",
+            (false, true) => "cascade",
+            (false, false) => "(no-flags)",
+        };
+        out.put(&format!("table {}: TRUNCATE: {flags}", names.join(", ")));
         out.send()
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result};
 use aurora_engine::{Alter, Table};
+use aurora_session::TruncateOptions;
 use aurora_sql_catalog::error::{OrSql, mysql_code};
 use aurora_sql_catalog::mysql::partitions::Partitioning;
 use aurora_sql_catalog::mysql::{Granted, Scope, no_table, no_target};
@@ -246,9 +247,12 @@ impl Ddl<'_> {
             }
             _ => {
                 let tables = self.lock_tree(table.clone())?;
-                self.truncate_with_triggers(&Vec::from_iter(
-                    tables.iter().map(|of| (of.name(), Some(1))),
-                ))
+                let tables = Vec::from_iter(tables.iter().map(|of| (of.name(), Some(1))));
+                let options = TruncateOptions {
+                    cascades: false,
+                    restarts: true,
+                };
+                self.truncate_with_triggers(&tables, options)
             }
         }
     }

@@ -11,6 +11,7 @@ use aurora_sql_catalog::{
     Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, ObjectEdits, Objects,
     Rights, SqlColumn, TemporarySchema, internal_name, missing, write_objects,
 };
+use aurora_sql_execute::logical::note_object;
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::{ObjectKind, Securable};
 
@@ -236,6 +237,7 @@ impl Ddl<'_> {
             }
             None => {
                 self.objects_table()?;
+                note_object(self.txn, self.waiter, object, new)?;
                 ObjectEdits::record(self.txn, self.waiter, object.oid, new)
             }
         }

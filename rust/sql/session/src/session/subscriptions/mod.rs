@@ -125,6 +125,7 @@ impl Subscriber {
         let prepared = txn.later_step(waiter, |_, txn| {
             // The source has checked its foreign keys, and sends what their actions have changed.
             txn.set_checks_foreign_keys(false);
+            txn.set_origin(oid.to_le_bytes().into());
             if is_mirror {
                 txn.become_applier();
             }

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use aurora_datum::custom::lsn_text;
 use aurora_datum::{Result, SqlState, Type};
 use aurora_page::Value;
+use aurora_session::TruncateOptions;
 use aurora_sql_catalog::primary_key;
 use aurora_sql_catalog::publications::{Identity, Operation};
 use aurora_sql_syntax::error::fail;
@@ -26,6 +27,10 @@ type Member = (&'static str, String);
 
 fn string(text: &str) -> String {
     serde_json::Value::from(text).to_string()
+}
+
+fn origin_number(out: &Output<'_, '_>) -> String {
+    out.commit.origin.unwrap_or(0).to_string()
 }
 
 /// What is said of a column besides its value, as JSON.
@@ -185,7 +190,7 @@ impl Wal2Json {
             of.timestamp
                 .then(|| ("timestamp", known(string(&out.commit_time())))),
         );
-        all.extend(of.origin.then(|| ("origin", known("0".to_owned()))));
+        all.extend(of.origin.then(|| ("origin", known(origin_number(out)))));
         all.extend(of.lsn.then(|| ("lsn", string(&lsn_text(lsn)))));
         all
     }
@@ -242,7 +247,7 @@ impl Wal2Json {
             of.timestamp
                 .then(|| ("timestamp", string(&out.commit_time()))),
         );
-        all.extend(of.origin.then(|| ("origin", "0".to_owned())));
+        all.extend(of.origin.then(|| ("origin", origin_number(out))));
         self.open(all, out);
         if self.options.in_chunks {
             out.send()
@@ -391,6 +396,10 @@ impl Plugin for Wal2Json {
         false
     }
 
+    fn is_only_local(&self) -> bool {
+        false
+    }
+
     fn forget(&mut self) {
         self.fields.clear();
     }
@@ -453,7 +462,12 @@ impl Plugin for Wal2Json {
         self.send((action, kind), members, out)
     }
 
-    fn truncate(&mut self, relations: &[Rc<Relation>], out: &mut Output<'_, '_>) -> Result<()> {
+    fn truncate(
+        &mut self,
+        relations: &[Rc<Relation>],
+        _: TruncateOptions,
+        out: &mut Output<'_, '_>,
+    ) -> Result<()> {
         for relation in relations {
             if self.options.operations[Operation::Truncate as usize]
                 && self.options.has_table(&relation.outline().name)

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{HAS_TRIGGERS, Subject, Table};
+use aurora_session::TruncateOptions;
 use aurora_sql_catalog::error::OrSql;
 use aurora_sql_catalog::materialized::is_materialized;
 use aurora_sql_catalog::{Object, TRIGGER_NOTE, Trigger, TriggerTarget, no_relation, short_name};
@@ -137,13 +138,14 @@ impl Ddl<'_> {
     pub(in crate::schema) fn truncate_with_triggers(
         &self,
         tables: &[(&str, Option<i64>)],
+        options: TruncateOptions,
     ) -> Result<()> {
         let definitions = tables
             .iter()
             .map(|(name, _)| self.table(name))
             .collect::<Result<Vec<_>>>()?;
         with_truncate_triggers(self.firing(), &definitions, &|| {
-            self.edit().truncate(tables).or_sql()
+            self.edit().truncate_with(tables, options).or_sql()
         })
     }
 
