@@ -3,6 +3,7 @@ UPDATE items SET price = price * 2, tags = tags || '{d}' WHERE id = 1;
 UPDATE notes SET body = 'second';
 DELETE FROM items WHERE id = 3;
 SELECT pg_logical_emit_message(true, 'outbox', 'sent');
+BEGIN; INSERT INTO notes VALUES (2, 'outbox'); DELETE FROM notes WHERE item = 2; COMMIT;
 ALTER TABLE items ADD COLUMN color text DEFAULT 'red';
 INSERT INTO items (name) VALUES ('clip');
 TRUNCATE notes;
