@@ -5,7 +5,8 @@
 | ``source`` | Connections to the source, and snapshots that stand for a position in its log. |
 | ``subscription`` | What a subscription stores. |
 | ``copying`` | Copies tables from a snapshot, in parallel. |
-| ``catalog`` | Reads a database's schema as the statements that make it. |
+| ``parts`` | A database's schema, as the statements that make it. |
+| ``catalog`` | Reads such a schema. |
 | ``obstacles`` | What keeps a database from being mirrored. |
 | ``schema`` | Makes a mirror's schema equal to its source's. |
 | ``mirror`` | Starts, updates and ends a mirror. |

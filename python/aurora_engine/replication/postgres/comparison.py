@@ -14,6 +14,7 @@ from aurora_engine import _engine
 from aurora_engine.exceptions import ReplicationStopped
 from aurora_engine.replication import state
 from aurora_engine.replication.postgres import catalog, source
+from aurora_engine.replication.postgres.parts import Table
 from aurora_engine.replication.postgres.source import lsn_text, parse_lsn, quoted
 from aurora_engine.replication.postgres.subscription import Subscription
 
@@ -44,7 +45,7 @@ class TableComparison:
     """Whether all values of all rows are equal."""
 
 
-def _checksum(table: catalog.Table) -> str:
+def _checksum(table: Table) -> str:
     """The query for the number of rows, and the sum of a hash of each."""
     row = f"ROW({', '.join(map(quoted, table.columns))})::text"
     return f"SELECT count(*), coalesce(sum(('x' || left(md5({row}), 15))::bit(60)::int8), 0) FROM ONLY {table.quoted}"

@@ -24,7 +24,7 @@ from aurora_engine.exceptions import AuroraError, ReplicationChanged, Replicatio
 from aurora_engine.replication import state
 from aurora_engine.replication.links import LinkError, as_link_error, tls_defaults
 from aurora_engine.replication.postgres import catalog, copying, obstacles, source
-from aurora_engine.replication.postgres.catalog import Schema, Stage
+from aurora_engine.replication.postgres.parts import Schema, Stage
 from aurora_engine.replication.postgres.schema import Digest, Editor
 from aurora_engine.replication.postgres.source import Connect, Database, literal, quoted, rows
 from aurora_engine.replication.postgres.subscription import Subscription, fence, new_run

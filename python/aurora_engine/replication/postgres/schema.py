@@ -14,7 +14,7 @@ from dataclasses import asdict, dataclass, field
 from aurora_engine import _engine
 from aurora_engine.exceptions import ReplicationStopped, UsageError
 from aurora_engine.replication.postgres import catalog
-from aurora_engine.replication.postgres.catalog import Owner, Part, Schema, Stage, Table, short_hash
+from aurora_engine.replication.postgres.parts import Owner, Part, Schema, Stage, Table, short_hash
 from aurora_engine.replication.postgres.source import literal, quoted, value
 
 _OUT_OF_DATE = "?"
