@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import re
 import signal
 import subprocess
 from collections import Counter
@@ -46,9 +45,7 @@ def assert_mirrors(source: Source, db: au.Cluster) -> None:
 
 def dumped(url: str) -> Counter[str]:
     command = [postgres.programs_or_skip() / "pg_dump", "-s", "--no-publications", "--no-subscriptions", url]
-    text = subprocess.run(command, capture_output=True, text=True, check=True).stdout
-    # A mirror does not keep the names of these constraints.
-    lines = re.sub(r"CONSTRAINT \w+ NOT NULL", "NOT NULL", text).splitlines()
+    lines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
     return Counter(line for line in lines if line and not line.startswith(("--", "\\", "COMMENT ON EXTENSION")))
 
 
@@ -188,6 +185,10 @@ CHANGES = {
     "a renamed label": "ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'",
     "a lifted constraint": "ALTER TABLE t DROP CONSTRAINT t_n_check; UPDATE t SET n = -1",
     "a new constraint": "UPDATE t SET n = id; ALTER TABLE t ADD UNIQUE (n)",
+    "a renamed NOT NULL": "ALTER TABLE t RENAME CONSTRAINT t_id_not_null TO has_id; "
+    "ALTER TABLE p RENAME CONSTRAINT p_id_not_null TO has_key; ALTER TABLE t ADD CONSTRAINT t_id_not_null NOT NULL n",
+    "a new NOT NULL that is not valid": "UPDATE t SET feels = NULL WHERE id = 1; "
+    "ALTER TABLE t ADD CONSTRAINT felt NOT NULL feels NOT VALID",
     "a new table": "CREATE TABLE u (id serial PRIMARY KEY, t int REFERENCES t); INSERT INTO u (t) VALUES (1)",
     "a new table without a key": "CREATE TABLE u AS SELECT 1 n; ALTER TABLE u REPLICA IDENTITY FULL",
     "a new partition": "CREATE TABLE p2 PARTITION OF p FOR VALUES IN (2); INSERT INTO p VALUES (2)",
@@ -220,7 +221,7 @@ def test_a_schema_change_is_followed(source, db, change, caplog):
     assert_mirrors(source, db)
     if change in KEEP_ROWS:
         assert "was copied" not in caplog.text
-    source.sql("INSERT INTO t (n) VALUES (300); UPDATE t SET n = n + 1000")
+    source.sql("INSERT INTO t (n) VALUES (300); UPDATE t SET n = n + 1000, feels = DEFAULT")
     assert all(one.is_equal for one in db.compare_with_postgres())
 
 

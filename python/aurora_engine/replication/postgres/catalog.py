@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from aurora_engine.replication.postgres.parts import Column, Owner, Part, Schema, Stage, Table
+from aurora_engine.replication.postgres.parts import Column, NotNullNames, Owner, Part, Schema, Stage, Table, short_hash
 from aurora_engine.replication.postgres.source import Database, is_this_engine, literal, quoted, rows
 
 IS_OWN = "n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'"
@@ -16,6 +16,8 @@ IS_OWN = "n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'"
 _FIRST_OID = 16384
 ADMIN = "admin"
 """The built-in superuser. It stands for the source's role of that name."""
+NOT_NULL_NAMES = "names of NOT NULL constraints"
+"""The key of the part that changes with any of them."""
 _ICU_LOCALE = "coalesce(to_jsonb({0}) ->> '{1}locale', to_jsonb({0}) ->> '{1}iculocale')"
 """Version 17 has renamed the column."""
 
@@ -36,6 +38,7 @@ _ROUTINES = f"pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace AND {IS_OW
     "pg_proc", "p.oid", "'e', 'i'"
 )
 _COLUMNS = f"{_RELATIONS} JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped"
+_IS_NOT_NULL_OF_COLUMN = "o.contype = 'n' AND o.conrelid = c.oid AND o.conkey[1] = a.attnum"
 _OWNER = "pg_get_userbyid(c.relowner), n.nspname"
 """The fields of the ``Owner`` of the relation ``c``."""
 _COLUMN_TYPE = """format_type(a.atttypid, a.atttypmod) || CASE
@@ -47,7 +50,7 @@ _SEQUENCE_OPTIONS = """format('INCREMENT BY %s MINVALUE %s MAXVALUE %s START WIT
 
 def read(database: Database) -> Schema:
     """Reads the schema. The caller gives its queries one snapshot."""
-    tables = _tables(database)
+    tables, names = _tables(database), not_null_names(database)
     parts = [
         *_roles(database),
         *_containers(database),
@@ -57,6 +60,8 @@ def read(database: Database) -> Schema:
         *_text_search(database),
         *(table.part() for table in tables.values()),
         *_column_parts(database),
+        # A primary key or a partition's parent may bring such a constraint, so its name is set afterwards.
+        Part(NOT_NULL_NAMES, [], None, Stage.BEFORE_ROWS, oid=short_hash(sorted(names.items()))),
         *_limits(database),
         *_partitions(database),
         *_views(database),
@@ -65,7 +70,7 @@ def read(database: Database) -> Schema:
         *_rights(database),
         *_settings(database),
     ]
-    return Schema({part.key: part for part in parts}, {table.key: table for table in tables.values()})
+    return Schema({part.key: part for part in parts}, {table.key: table for table in tables.values()}, names)
 
 
 LOCALE = f"""SELECT datlocprovider::text, datcollate, datctype, coalesce({_ICU_LOCALE.format("d", "dat")}, '')
@@ -181,16 +186,17 @@ def _types(database: Database) -> Iterator[Part]:
         yield Part(part.key, part.create, part.drop, part.stage, alter, labels=tuple(labels))
     text = f"""SELECT t.oid::regtype, format_type(t.typbasetype, t.typtypmod),
             CASE WHEN t.typcollation <> b.typcollation THEN ' COLLATE ' || t.typcollation::regcollation END,
-            t.typnotnull, coalesce(pg_get_expr(t.typdefaultbin, 0), quote_literal(t.typdefault))
+            t.typnotnull, coalesce(pg_get_expr(t.typdefaultbin, 0), quote_literal(t.typdefault)),
+            (SELECT quote_ident(conname) FROM pg_constraint WHERE contypid = t.oid AND contype = 'n')
         FROM {_TYPES} JOIN pg_type b ON b.oid = t.typbasetype WHERE t.typtype = 'd' ORDER BY t.oid"""
-    for name, base, collation, is_not_null, default in rows(database, text):
+    for name, base, collation, is_not_null, default, constraint in rows(database, text):
         yield _early("DOMAIN", name, f"AS {base}{collation}")
         domain = f"ALTER DOMAIN {name}"
         if default:
             yield Part(f"default of domain {name}", [f"{domain} SET DEFAULT {default}"], f"{domain} DROP DEFAULT")
         if is_not_null == "t":
-            key = f"NOT NULL of domain {name}"
-            yield Part(key, [f"{domain} SET NOT NULL"], f"{domain} DROP NOT NULL", limits_rows=True)
+            create = f"{domain} {f'ADD CONSTRAINT {constraint}' if constraint else 'SET'} NOT NULL"
+            yield Part(f"NOT NULL of domain {name}", [create], f"{domain} DROP NOT NULL", limits_rows=True)
     text = f"""SELECT c.reltype::regtype, quote_ident(a.attname) || ' ' || {_COLUMN_TYPE}
         FROM {_RELATIONS} AND {_not_in_extension("pg_type", "c.reltype")}
             LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
@@ -280,16 +286,27 @@ def _text_search(database: Database) -> Iterator[Part]:
         yield part
 
 
+def not_null_names(database: Database) -> NotNullNames:
+    """Reads the names of the tables' NOT NULL constraints. They have some from version 18 on."""
+    text = f"""SELECT c.oid::regclass, a.attname, c.relkind, o.conname
+        FROM {_COLUMNS} JOIN pg_constraint o ON {_IS_NOT_NULL_OF_COLUMN} WHERE c.relkind IN ('r', 'p')"""
+    return {(table, column, kind == "p"): name for table, column, kind, name in rows(database, text)}
+
+
 def _column_parts(database: Database) -> Iterator[Part]:
-    text = f"""SELECT n.nspname, c.relname, a.attname, a.attnotnull, pg_get_expr(d.adbin, d.adrelid)
-        FROM {_COLUMNS} LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
-            AND a.attgenerated NOT IN ('s', 'v')
+    text = f"""SELECT n.nspname, c.relname, a.attname, a.attnotnull, o.convalidated, pg_get_expr(d.adbin, d.adrelid)
+        FROM {_COLUMNS} LEFT JOIN pg_constraint o ON {_IS_NOT_NULL_OF_COLUMN}
+            LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum AND a.attgenerated NOT IN ('s', 'v')
         WHERE c.relkind IN ('r', 'p', 'v') AND (a.attnotnull OR d.oid IS NOT NULL) ORDER BY c.oid, a.attnum"""
-    for schema, table, column, is_not_null, default in rows(database, text):
+    for schema, table, column, is_not_null, is_valid, default in rows(database, text):
         if is_not_null == "t":
             key, alter = f"NOT NULL of {schema}.{table}.{column}", f"{quoted(schema, table)} ALTER {quoted(column)}"
             create, drop = f"ALTER TABLE {alter} SET NOT NULL", f"ALTER TABLE IF EXISTS {alter} DROP NOT NULL"
-            yield Part(key, [create], drop, Stage.BEFORE_ROWS, limits_rows=True)
+            if is_valid == "f":
+                create = f"ALTER TABLE {quoted(schema, table)} ADD NOT NULL {quoted(column)} NOT VALID"
+            yield Part(
+                key, [create], drop, Stage.AFTER_ROWS if is_valid == "f" else Stage.BEFORE_ROWS, limits_rows=True
+            )
         if default:
             yield default_part((schema, table), column, default)
 

@@ -9,6 +9,9 @@ from enum import IntEnum
 
 from aurora_engine.replication.postgres.source import quoted
 
+NotNullNames = dict[tuple[str, str, bool], str]
+"""The name of each NOT NULL constraint, by its table, its column, and whether that table is partitioned."""
+
 
 def short_hash(*parts: object) -> str:
     """Tells texts apart."""
@@ -108,8 +111,9 @@ class Schema:
 
     parts: dict[str, Part]
     tables: dict[str, Table]
+    not_null_names: NotNullNames
 
     def without(self, keys: set[str]) -> Schema:
         """The same without some tables."""
         parts = {key: part for key, part in self.parts.items() if key not in keys}
-        return Schema(parts, {key: table for key, table in self.tables.items() if key not in keys})
+        return Schema(parts, {key: table for key, table in self.tables.items() if key not in keys}, self.not_null_names)

@@ -14,7 +14,7 @@ from dataclasses import asdict, dataclass, field
 from aurora_engine import _engine
 from aurora_engine.exceptions import ReplicationStopped, UsageError
 from aurora_engine.replication.postgres import catalog
-from aurora_engine.replication.postgres.parts import Owner, Part, Schema, Stage, Table, short_hash
+from aurora_engine.replication.postgres.parts import NotNullNames, Owner, Part, Schema, Stage, Table, short_hash
 from aurora_engine.replication.postgres.source import literal, quoted, value
 
 _OUT_OF_DATE = "?"
@@ -237,6 +237,28 @@ class Editor:
         for key in before.parts.keys() - catalog.read(self._batch).parts.keys():
             self._digest.parts.pop(key, None)
 
+    def _misnamed(self) -> NotNullNames:
+        """The NOT NULL constraints here whose names are not the source's."""
+        wanted = self._wanted.not_null_names
+        own = catalog.not_null_names(self._batch) if wanted else {}
+        return {place: name for place, name in own.items() if wanted.get(place, name) != name}
+
+    def _name_not_nulls(self) -> dict[str, str]:
+        """Gives those constraints the source's names. Returns a cause for their part if that fails."""
+        failures: dict[str, str] = {}
+        # A partitioned table renames the constraints of its partitions too.
+        for of_partitioned in (True, False):
+            away, back = {}, {}
+            for place, name in self._misnamed().items():
+                table, column, is_partitioned = place
+                if is_partitioned == of_partitioned:
+                    # Two of them may have exchanged their names.
+                    rename, spare = f"ALTER TABLE {table} RENAME CONSTRAINT", quoted(short_hash(table, column))
+                    away[f"{name} of {table}"] = [f"{rename} {quoted(name)} TO {spare}"]
+                    back[spare] = [f"{rename} {spare} TO {quoted(self._wanted.not_null_names[place])}"]
+            failures |= self._run_all(away | back)
+        return {catalog.NOT_NULL_NAMES: next(iter(failures.values()))} if failures and self._misnamed() else {}
+
     def create(self, stage: Stage) -> list[Table]:
         """Creates what is missing up to a stage, and returns the new tables that hold rows."""
         digest, wanted = self._digest, self._wanted
@@ -255,7 +277,7 @@ class Editor:
             {key: scripts.pop(key) for key in [*scripts] if key.startswith("role ")}
         ).items():
             raise ReplicationStopped(f"{key} cannot be created: {cause}; rename it at the source", position=None)
-        failures = self._run_all(scripts, {part.key: part.runs_as for part in missing})
+        failures = self._run_all(scripts, {part.key: part.runs_as for part in missing}) | self._name_not_nulls()
         kept = {key: of for key, of in digest.failed.items() if stage is Stage.AFTER_ROWS and key in wanted.tables}
         digest.failed = kept | {key: [wanted.parts[key].hash, cause] for key, cause in failures.items()}
         made = [part for part in missing if part.key not in failures]
