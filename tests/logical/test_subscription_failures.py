@@ -79,13 +79,21 @@ def test_a_server_follows_across_the_death_of_its_writer(source, cluster_dir):
         assert source.slots() == []
 
 
-def test_a_member_that_is_not_the_owner_can_subscribe(source, cluster_dir):
-    with au.open(cluster_dir, shared=True), au.open(cluster_dir, shared=True) as member:
-        create_both(source, member, *TABLES)
-        source.sql(change(1))
-        subscribe(source, member)
+@pytest.mark.parametrize("is_mirror", [False, True], ids=["subscription", "mirror"])
+def test_the_owner_follows_for_a_member_that_has_left_and_so_does_the_next_owner(source, cluster_dir, is_mirror):
+    with au.open(cluster_dir, shared=True) as owner, au.open(cluster_dir, shared=True) as heir:
+        source.sql(f"{'; '.join(TABLES)}; ALTER TABLE history REPLICA IDENTITY FULL; {change(1)}")
+        with au.open(cluster_dir, shared=True) as member:
+            if is_mirror:
+                member.follow_postgres(source.url, database="aurora")
+            else:
+                query_of(member)("; ".join(TABLES))
+                subscribe(source, member)
         source.sql(change(2))
-        assert_equal(source, query_of(member), "history", "total")
+        assert_equal(source, query_of(heir), "history", "total")
+        owner.close()
+        source.sql(change(3))
+        assert_equal(source, query_of(heir), "history", "total")
 
 
 def test_a_distributed_cluster_follows_across_a_change_of_its_writer(source, tmp_path):

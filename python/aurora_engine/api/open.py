@@ -331,7 +331,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             # Workers are many and short-lived, so they leave it to the process that has opened the cluster first.
             upgrade_catalog(cluster, only_as_owner=not is_named)
             cluster._start_following(is_named=is_named, only_as_owner=True)  # noqa: SLF001
-            cluster._watch_subscriptions(is_named=is_named)  # noqa: SLF001
+            cluster._watch_subscriptions()  # noqa: SLF001
     except BaseException:
         # The warning may have been turned into an error.
         cluster.close()

@@ -176,7 +176,7 @@ def restore(
             plan = restored.plan
             audit.record(restored, "restore", "succeeded", **ends, to_lsn=plan.lsn, to_time=plan.time.isoformat())
         restored._watch_backup()  # noqa: SLF001
-        restored._watch_subscriptions(is_named=False)  # noqa: SLF001
+        restored._watch_subscriptions()  # noqa: SLF001
     except BaseException:
         # The warning may have been turned into an error.
         restored.close()

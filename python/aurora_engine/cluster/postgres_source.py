@@ -25,6 +25,7 @@ from aurora_engine.replication.postgres.follower import Subscriptions
 from aurora_engine.replication.postgres.schema import Digest
 from aurora_engine.replication.postgres.subscription import Subscription, new_run
 from aurora_engine.replication.state import SubscriptionStatus
+from aurora_engine.replication.worker import RETRY_S
 
 _POLL_S = 0.02
 _QUIET_S = 1.0
@@ -58,19 +59,21 @@ class PostgresFollowing(MySqlFollowing):
 
     _subscriptions: Subscriptions | None = None
 
-    def _watch_subscriptions(self, *, is_named: bool) -> None:
-        """Follows the subscriptions that exist, and those that a statement of this handle creates."""
+    def _watch_subscriptions(self) -> None:
+        """Follows the subscriptions that exist, and those that are created later."""
         follow = weakref.WeakMethod(self._follow_subscriptions)
         _engine.on_subscription(self, partial(_call_if_alive, follow))
-        stored = state.read(self)
-        # A named instance is a server, to whose cluster another process may add a subscription at any time.
-        if state.subscription_oids(stored) or (self._is_member and (is_named or state.IDENTITY in stored)):
-            self._subscriptions = Subscriptions(self, was_asked=False)
+        if state.subscription_oids(state.read(self)):
+            self._subscriptions = Subscriptions(self)
+        elif self._is_member:
+            # Another process may add one, and then leave. A short-lived worker has ended before its first look.
+            self._subscriptions = Subscriptions(self, delay_s=RETRY_S)
 
     def _follow_subscriptions(self) -> None:
         with _starting:
             if self._subscriptions is None or not self._subscriptions.is_in_this_process:
-                self._subscriptions = Subscriptions(self, was_asked=True)
+                self._subscriptions = Subscriptions(self)
+            self._subscriptions.wake()
 
     def _follows_here(self) -> bool:
         return super()._follows_here() or (self._subscriptions is not None and self._mirror() is not None)

@@ -33,7 +33,7 @@ class TimeTravel(_engine.Cluster):
 
     if TYPE_CHECKING:
 
-        def _watch_subscriptions(self, *, is_named: bool) -> None: ...
+        def _watch_subscriptions(self) -> None: ...
 
     def backtrack(self, to: Moment | None = None, *, use_earliest: bool = False) -> Backtrack:
         """Rewinds the whole cluster in place to a point in time. The time taken does not depend on how much is undone.
@@ -148,7 +148,7 @@ class TimeTravel(_engine.Cluster):
             clone_at=None if at is None else plain(at),
         )
         upgrade_catalog(clone)
-        clone._watch_subscriptions(is_named=False)  # noqa: SLF001
+        clone._watch_subscriptions()  # noqa: SLF001
         return clone
 
     def changes(

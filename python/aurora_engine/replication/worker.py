@@ -16,12 +16,12 @@ _STOP_S = 15.0
 class Worker:
     """Repeats ``_attempt``. A subclass sets its own attributes before it calls this constructor."""
 
-    def __init__(self, cluster: _engine.Cluster, name: str, *, only_as_owner: bool) -> None:
-        self._only_as_owner, self._pid = only_as_owner, os.getpid()
+    def __init__(self, cluster: _engine.Cluster, name: str, *, only_as_owner: bool, delay_s: float = 0) -> None:
+        self._only_as_owner, self._delay_s, self._pid = only_as_owner, delay_s, os.getpid()
         self.unstored_error: str | None = None
         """Why it has stopped, if the cluster cannot even store that."""
         self._cluster = weakref.ref(cluster)
-        self._stopping = threading.Event()
+        self._stopping, self._woken = threading.Event(), threading.Event()
         self._call = _engine.Cancellable(self._run)
         self._thread = threading.Thread(target=self._run_until_cancelled, name=name, daemon=True)
         self._thread.start()
@@ -36,6 +36,7 @@ class Worker:
         if not self.is_in_this_process:
             return
         self._stopping.set()
+        self._woken.set()
         self._call.cancel()
         if self._thread is not threading.current_thread():
             self._thread.join(_STOP_S)
@@ -54,7 +55,13 @@ class Worker:
         return cluster
 
     def _run(self) -> None:
+        pause_s = self._delay_s
         while True:
+            self._woken.wait(pause_s)
+            # The attempt sees whatever has woken it so far.
+            self._woken.clear()
+            if self._stopping.is_set():
+                return
             try:
                 pause_s = self._attempt()
             except ClusterClosed:
@@ -63,7 +70,6 @@ class Worker:
                 pause_s = RETRY_S
                 if not isinstance(error, Retryable):
                     self.unstored_error = f"{type(error).__name__}: {error}"
-            self._stopping.wait(pause_s)
 
     def _attempt(self) -> float:
         """Works until something goes wrong or changes. Returns the pause before the next attempt."""

@@ -19,6 +19,8 @@ from aurora_engine.replication.postgres.subscription import Subscription, fence
 from aurora_engine.replication.worker import RETRY_S, Worker
 
 _WATCH_S = 0.2
+_EAGER_WATCH_S, _EAGER_S = 0.02, 0.5
+"""How often it looks for the commit of a statement that has woken it, and for how long."""
 _HELD_S = 0.05
 _QUIET_LINK_S = 0.3
 """A slot stays in use for a moment after its last reader has gone. That is no failure yet."""
@@ -27,7 +29,6 @@ _STOPPED_WORK = 20
 """After a failure it pauses for this many times as long as it has worked, so that it does not load the source."""
 _LOOK_MIN_S, _LOOK_WORK = 2.0, 30
 """The same for the looks at a mirror's source."""
-_GRACE_S = 3.0
 _UNDEFINED_COLUMN = "42703"
 _log = logging.getLogger("aurora_engine")
 
@@ -177,10 +178,15 @@ class SubscriptionFollower(Follower):
 class Subscriptions(Worker):
     """Keeps a follower running for each subscription that is enabled, for as long as this process has the turn."""
 
-    def __init__(self, cluster: _engine.Cluster, *, was_asked: bool) -> None:
+    def __init__(self, cluster: _engine.Cluster, *, delay_s: float = 0) -> None:
         self._followers: dict[int, tuple[str, SubscriptionFollower]] = {}
-        self._stands_in_from = time.monotonic() + _GRACE_S if was_asked else None
-        super().__init__(cluster, "aurora-subscriptions", only_as_owner=True)
+        self._eager_until = 0.0
+        super().__init__(cluster, "aurora-subscriptions", only_as_owner=True, delay_s=delay_s)
+
+    def wake(self) -> None:
+        """Tells it that a subscription is about to change."""
+        self._eager_until = time.monotonic() + _EAGER_S
+        self._woken.set()
 
     def error_of(self, oid: int) -> str | None:
         """Why a subscription has stopped, if the cluster cannot even store that."""
@@ -194,22 +200,13 @@ class Subscriptions(Worker):
             self._keep({})
 
     def _attempt(self) -> float:
-        has_turn = self._has_turn()
-        # The owner may have opened the cluster before it had any subscription, and then has no such thread.
-        stands_in = self._stands_in_from is not None and time.monotonic() >= self._stands_in_from
-        runs = {}
-        if (has_turn or stands_in) and (subscriptions := Subscription.all(self._db())):
-            stored = state.read(self._db())
-            for subscription in subscriptions:
-                entries = state.of_subscription(stored, subscription.oid)
-                is_free = entries.get(state.PROCESS) in (None, str(os.getpid()))
-                if state.RUN in entries and (has_turn or is_free):
-                    runs[subscription.oid] = entries[state.RUN]
-            self._keep(runs)
-            return _WATCH_S
-        self._keep(runs)
+        stored = state.read(self._db()) if self._has_turn() else {}
+        oids = [one.oid for one in Subscription.all(self._db())] if state.subscription_oids(stored) else []
+        self._keep({oid: run for oid in oids if (run := state.of_subscription(stored, oid).get(state.RUN))})
         self.unstored_error = None
-        return _WATCH_S if self._stands_in_from is not None else RETRY_S
+        if time.monotonic() < self._eager_until:
+            return _EAGER_WATCH_S
+        return _WATCH_S if oids else RETRY_S
 
     def _keep(self, runs: dict[int, str]) -> None:
         """Ends a follower as soon as its subscription changes, even if it waits for a lock or copies a table."""
