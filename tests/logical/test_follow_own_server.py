@@ -15,7 +15,7 @@ from tests.logical.consumers import ServerProcess, create_slot, value
 from tests.logical.source import query_of, texts
 from tests.logical.test_follow_postgres import SHOP, dumped, run
 from tests.server.running import Running, serving
-from tests.support import eventually
+from tests.support import PATIENCE_S, eventually
 
 
 @pytest.fixture
@@ -80,6 +80,25 @@ def test_a_promotion_is_refused_while_a_transaction_has_written(
     assert texts(query_of(db), "t") == ["(1)"]
 
 
+def test_a_fence_stops_open_transactions_and_every_interface(db: au.Cluster) -> None:
+    with au.open(memory=True) as own, serving(own) as old, old.connect() as early:
+        own.sql("CREATE TABLE t (id int PRIMARY KEY)")
+        table = own.table("t")
+        db.follow_postgres(old.url())
+        early.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+        db.promote(fence_source=True)
+        with pytest.raises(psycopg.Error):
+            early.execute("INSERT INTO t VALUES (1); COMMIT")
+        early.execute("ROLLBACK")
+        with pytest.raises(psycopg.errors.ReadOnlySqlTransaction), early.cursor().copy("COPY t FROM STDIN") as copy:
+            copy.write_row([1])
+        with pytest.raises(au.AuroraError, match="has moved"), own.transaction() as tx:
+            tx.insert(table, {"id": 1})
+        with pytest.raises(au.AuroraError, match="has moved|trigger"):
+            own.load(table, [{"id": 1}])
+        assert texts(query_of(own), "t") == []
+
+
 def test_a_server_is_replaced_under_load_with_nothing_lost(tmp_path: Path) -> None:
     """The procedure of the manual's page on upgrades."""
     new, done, placed = tmp_path / "new", threading.Event(), []
@@ -106,13 +125,14 @@ def test_a_server_is_replaced_under_load_with_nothing_lost(tmp_path: Path) -> No
             await_orders()
             checked = run("follow-postgres", new, "--check")
             assert (checked.returncode, checked.stdout[:6]) == (0, "Equal:"), checked.stderr
-            assert "still takes writes" in run("promote", new).stderr
             await_orders()
+            promoted = run("promote", new, "--fence-source")
+            assert "is writable" in promoted.stdout, promoted.stderr
+            with pytest.raises(psycopg.errors.ReadOnlySqlTransaction) as raised:
+                load.result(PATIENCE_S)
         finally:
             done.set()
-        load.result()
-        promoted = run("promote", new)
-        assert "is writable" in promoted.stdout, promoted.stderr
+        sql.execute(raised.value.diag.message_hint.partition(": ")[2])
         assert (
             sql.execute("TABLE pg_replication_slots").fetchall() == sql.execute("TABLE pg_publication").fetchall() == []
         )

@@ -5,17 +5,22 @@ import json
 import signal
 import subprocess
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import psycopg
 import pytest
 
 import aurora_engine as au
 from aurora_engine.exceptions import ReplicationStopped
+from aurora_engine.replication.postgres import fencing, mirror
+from aurora_engine.replication.postgres.subscription import Subscription
 from tests.cli.serving import PROGRAM, serving
 from tests.logical.source import (
     POSTGRES_15,
     SETTINGS,
     Source,
+    assert_equal,
     query_of,
     texts,
     writing,
@@ -109,17 +114,68 @@ def test_the_commands_move_a_database_under_load(source, cluster_dir):
         assert query_of(db, source.name)("SELECT nextval('t_id_seq')") == source.sql("SELECT nextval('t_id_seq')")
 
 
-def test_a_promotion_is_refused_while_the_source_takes_writes(source, db):
+def test_a_promotion_is_refused_while_the_source_takes_writes(source, db, monkeypatch, caplog):
     source.sql("CREATE TABLE t (id int PRIMARY KEY)")
     db.follow_postgres(source.url)
-    with writing(source, "INSERT INTO t VALUES ({})".format) as wait_for_more:
-        wait_for_more()
+    with monkeypatch.context() as patch:
+        # The write must fall into the time in which the promotion watches the source.
+        patch.setattr(mirror, "has_writers", lambda _: bool(source.sql("INSERT INTO t VALUES (1)")))
         with pytest.raises(ReplicationStopped, match="still takes writes"):
             db.promote()
-        wait_for_more()
-    assert (len(source.slots()), db.replication().state) == (1, "following")
+    source.sql("INSERT INTO t VALUES (2)")
+    assert_equal(source, query_of(db, source.name), "t")
     db.promote()
-    assert texts(query_of(db, source.name), "t") == texts(source.sql, "t")
+    assert "the source still accepts writes" in caplog.text
+    source.sql("INSERT INTO t VALUES (3)")
+    assert texts(query_of(db, source.name), "t") == ["(1)", "(2)"]
+
+
+def test_a_fence_lets_the_last_write_arrive_and_refuses_all_later_ones(source, db):
+    source.sql("""
+        CREATE TABLE t (id serial PRIMARY KEY);
+        CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE p1 PARTITION OF p DEFAULT
+    """)
+    db.follow_postgres(source.url)
+    query = query_of(db, source.name)
+    with source.connect() as late, source.connect() as early, ThreadPoolExecutor(1) as pool:
+        early.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ WRITE; SELECT 1")
+        with late.transaction():
+            # A catch-up would wait for a transaction that has written already.
+            late.execute("LOCK t IN ROW EXCLUSIVE MODE")
+            promotion = pool.submit(db.promote, fence_source=True)
+            waits = "SELECT 1 FROM pg_locks WHERE relation = 't'::regclass AND NOT granted"
+            eventually(lambda: promotion.done() or bool(source.sql(waits)), every_s=0.05)
+            late.execute("INSERT INTO t DEFAULT VALUES")
+        promotion.result()
+        with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+            early.execute("INSERT INTO t DEFAULT VALUES")
+    for statement in ("DELETE FROM t", "INSERT INTO p VALUES (1)", "UPDATE p1 SET id = 2", "TRUNCATE t"):
+        with pytest.raises(psycopg.errors.ReadOnlySqlTransaction, match="has moved") as raised:
+            source.sql(f"SET session_replication_role = replica; {statement}")
+    assert_untouched(source)
+    query("INSERT INTO t DEFAULT VALUES; INSERT INTO p VALUES (1)")
+    assert (texts(source.sql, "t"), texts(query, "t")) == (["(1)"], ["(1)", "(2)"])
+    source.sql(raised.value.diag.message_hint.partition(": ")[2])
+    source.sql("DELETE FROM t")
+    assert source.sql("TABLE pg_trigger") == query("SELECT * FROM pg_trigger") == []
+
+
+def test_a_promotion_that_fails_removes_its_fence(source, db, monkeypatch):
+    source.sql("CREATE TABLE t (id int PRIMARY KEY)")
+    db.follow_postgres(source.url)
+    with pytest.raises(au.InvalidOption, match="catches up"):
+        db.promote(fence_source=True, catch_up=False)
+    close_tables = fencing.close_tables
+
+    def close_after_a_new_table(subscription: Subscription) -> bool:
+        source.sql("CREATE TABLE keyless (n int)")
+        return close_tables(subscription)
+
+    monkeypatch.setattr(fencing, "close_tables", close_after_a_new_table)
+    with pytest.raises(ReplicationStopped, match="keyless"):
+        db.promote(fence_source=True)
+    source.sql("DROP TABLE keyless; INSERT INTO t VALUES (1)")
+    assert_mirrors(source, db)
 
 
 def test_all_obstacles_are_listed_and_nothing_is_changed(source, cluster_dir):

@@ -114,11 +114,13 @@ def _add_following(commands: Commands) -> None:
 def _add_switching(commands: Commands) -> None:
     command = add_command(
         commands, "promote", _promote, "apply the rest of the source's log, and make a replica writable",
-        "/mnt/eu/shop", "/mnt/eu/shop --no-catch-up",
+        "/mnt/eu/shop", "/mnt/eu/shop --no-catch-up", "data/shop --fence-source",
     )  # fmt: skip
     add_directory(command, f"the replica's {PLACE}")
     text = "--no-catch-up promotes without the source, and loses the commits that have not arrived"
     command.add_argument("--catch-up", action=argparse.BooleanOptionalAction, default=True, help=text)
+    text = "first make the tables of a mirror's source refuse all writes from now on, so that none can be lost"
+    command.add_argument("--fence-source", action="store_true", help=text)
     text = "promote a replica of MySQL even if a row spells its foreign key differently from its parent"
     command.add_argument("--allow-inexact-keys", action="store_true", help=text)
     add_audit_log(command)
@@ -268,7 +270,8 @@ def _promote(options: argparse.Namespace) -> int:
         if options.catch_up and status.source is not None and end is not None:
             with contextlib.suppress(ReplicationStopped):
                 end = db.catch_up_with_mysql()
-        position = db.promote(allow_inexact_keys=options.allow_inexact_keys, catch_up=options.catch_up) or end
+        flags = {name: getattr(options, name) for name in ("allow_inexact_keys", "catch_up", "fence_source")}
+        position = db.promote(**flags) or end
     if status.wal_position is not None and isinstance(position, int):
         position = lsn_text(position)
     applied = "" if position is None else f" It has its source's commits up to position {position}."

@@ -19,7 +19,7 @@ from aurora_engine.cluster.mysql_source import MySqlFollowing
 from aurora_engine.exceptions import InvalidOption, ReplicationStopped
 from aurora_engine.replication import state
 from aurora_engine.replication.links import LinkError
-from aurora_engine.replication.postgres import catalog, comparison, mirror, source
+from aurora_engine.replication.postgres import catalog, comparison, fencing, mirror, source
 from aurora_engine.replication.postgres.comparison import TableComparison
 from aurora_engine.replication.postgres.follower import Subscriptions
 from aurora_engine.replication.postgres.schema import Digest
@@ -30,6 +30,7 @@ from aurora_engine.replication.worker import RETRY_S
 _POLL_S = 0.02
 _QUIET_S = 1.0
 """A promotion watches the source for writes for at least this long."""
+_NOT_PROMOTED = "so it was not promoted; to promote it as it is, pass catch_up=False (--no-catch-up)"
 _log = logging.getLogger("aurora_engine")
 _starting = threading.Lock()
 
@@ -236,10 +237,43 @@ class PostgresFollowing(MySqlFollowing):
         self._catch_up(subscription)
         return before[0] if look() == before else None
 
-    def promote(self, *, at: int | None = None, allow_inexact_keys: bool = False, catch_up: bool = True) -> int | None:  # noqa: D102
+    def _catch_up_whole(self, subscription: Subscription) -> None:
+        if faults := self._catch_up(subscription):
+            lines = "".join(f"\n- {fault}" for fault in faults)
+            raise ReplicationStopped(f"the cluster lacks parts of its source, {_NOT_PROMOTED}:{lines}", position=None)
+
+    def _apply_rest(self, subscription: Subscription, *, fence_source: bool) -> mirror.Sequences:
+        """Applies the source's last commits, and returns its sequences."""
+        # The backlog is applied while the source still takes writes.
+        self._catch_up_whole(subscription)
+        if fence_source:
+            with fencing.fence(subscription):
+                fencing.close_tables(subscription)
+                self._catch_up_whole(subscription)
+                # A table may have been created meanwhile.
+                while fencing.close_tables(subscription):
+                    self._catch_up_whole(subscription)
+                with source.connection(subscription.connect) as link:
+                    return mirror.read_sequences(link)
+        if (sequences := self._await_quiet(subscription)) is None:
+            message = f"the source still takes writes, which the cluster would lose, {_NOT_PROMOTED}"
+            remedy = "or else stop those writes, or pass fence_source=True (--fence-source), which refuses them"
+            raise ReplicationStopped(f"{message}; {remedy}", position=None)
+        return sequences
+
+    def promote(  # noqa: D102
+        self,
+        *,
+        at: int | None = None,
+        allow_inexact_keys: bool = False,
+        catch_up: bool = True,
+        fence_source: bool = False,
+    ) -> int | None:
         if (subscription := self._mirror()) is None:
             undone = state.read(self).get(state.POSTGRES)
-            position = super().promote(at=at, allow_inexact_keys=allow_inexact_keys, catch_up=catch_up)
+            position = super().promote(
+                at=at, allow_inexact_keys=allow_inexact_keys, catch_up=catch_up, fence_source=fence_source
+            )
             if undone is not None:
                 oid, slot, url = undone.split(" ")
                 state.update(self, dict.fromkeys(state.subscription_names(state.read(self), int(oid))))
@@ -251,21 +285,20 @@ class PostgresFollowing(MySqlFollowing):
                 )
             return position
         check_flag("catch_up", catch_up)
+        check_flag("fence_source", fence_source)
         entries, sequences = subscription.read(), {}
         if at is not None:
             raise InvalidOption("a mirror of PostgreSQL takes no position", option="at", expected="None", got=at)
         if entries.get(state.PHASE) in (state.STARTING, state.STARTING_IN_NEW):
             raise ReplicationStopped(f"the cluster cannot be promoted ({self.replication()})", position=None)
         if catch_up and state.RUN in entries:
-            refusal = "so it was not promoted; to promote it as it is, pass catch_up=False (--no-catch-up)"
-            with mirror.reporting(f"the cluster cannot catch up with its source, {refusal}"):
-                if faults := self._catch_up(subscription):
-                    lines = "".join(f"\n- {fault}" for fault in faults)
-                    raise ReplicationStopped(f"the cluster lacks parts of its source, {refusal}:{lines}", position=None)
-                if (still := self._await_quiet(subscription)) is None:
-                    message = f"the source still takes writes, which the cluster would lose, {refusal}"
-                    raise ReplicationStopped(f"{message}; or else stop those writes first", position=None)
-                sequences = still
+            with mirror.reporting(f"the cluster cannot catch up with its source, {_NOT_PROMOTED}"):
+                sequences = self._apply_rest(subscription, fence_source=fence_source)
+            if not fence_source:
+                _log.warning("the source still accepts writes, and they no longer arrive here; keep its clients away")
+        elif fence_source and entries.get(state.PHASE) != state.ENDING:
+            message = "only a mirror that catches up can fence its source; leave out fence_source (--fence-source)"
+            raise InvalidOption(message, option="fence_source", expected="False", got=True)
         with changing_cluster(self, "failover", "promote cluster"):
             return self._end_mirror(subscription, sequences)
 

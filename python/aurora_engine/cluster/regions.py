@@ -218,22 +218,34 @@ class Regions(ChangeLogging):
             raise InvalidOption(message, option="cluster", expected="a region replica", got="a writable cluster")
         return status
 
-    def promote(self, *, at: int | None = None, allow_inexact_keys: bool = False, catch_up: bool = True) -> int | None:
+    def promote(
+        self,
+        *,
+        at: int | None = None,
+        allow_inexact_keys: bool = False,
+        catch_up: bool = True,
+        fence_source: bool = False,
+    ) -> int | None:
         """Applies the rest of the source's log, and makes this read-only cluster writable. Returns the last position.
 
-        It does not stop the source, whose later commits never arrive. To lose nothing, stop the source's writers first,
-        or use ``switch_over``. A mirror of PostgreSQL refuses while it sees writes at its source.
+        By default it does not stop the source, whose later commits never arrive. To lose nothing, use ``switch_over``
+        or ``fence_source``, or stop the source's writers. A mirror of PostgreSQL refuses while it sees writes there.
 
         Args:
             at: Promote it only if it has applied exactly this position. It then applies nothing more.
             allow_inexact_keys: Promote a replica of MySQL even if a row spells its foreign key differently from its
                 parent, such as ``'a'`` for ``'A'``. A rewrite of its table fails until you correct it.
             catch_up: If false, it does not ask the source, and loses the commits that it has not applied.
+            fence_source: For a mirror of PostgreSQL: first make the source's tables refuse all writes. They go on
+                refusing them until you run the statement that their error names.
 
         Raises:
             ReplicationStopped: It cannot catch up, is at another position than ``at``, or has such a row.
         """
         check_flag("catch_up", catch_up)
+        if fence_source:
+            message = "only a mirror of PostgreSQL can fence its source; for a region replica, use switch_over"
+            raise InvalidOption(message, option="fence_source", expected="False", got=fence_source)
         self._replica_status()
         # That rolls back a long transaction, whose lock the promotion would wait for.
         self._stop_following()

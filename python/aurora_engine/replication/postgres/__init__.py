@@ -10,6 +10,7 @@
 | ``obstacles`` | What keeps a database from being mirrored. |
 | ``schema`` | Makes a mirror's schema equal to its source's. |
 | ``mirror`` | Starts, updates and ends a mirror. |
+| ``fencing`` | Makes the source refuse writes for a promotion. |
 | ``comparison`` | Compares the rows of a mirror with its source's. |
 | ``follower`` | The threads that follow the subscriptions. |
 """

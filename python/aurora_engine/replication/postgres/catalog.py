@@ -11,8 +11,9 @@ from collections.abc import Iterator
 from aurora_engine.replication.postgres.parts import Column, NotNullNames, Owner, Part, Schema, Stage, Table, short_hash
 from aurora_engine.replication.postgres.source import Database, is_this_engine, literal, quoted, rows
 
-IS_OWN = "n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'"
-"""The condition that the schema ``n`` is no part of the system."""
+_FENCE_NAME = "'^aurora_[0-9a-f]{16}$'"
+IS_OWN = f"n.nspname !~ '^pg_' AND n.nspname <> 'information_schema' AND n.nspname !~ {_FENCE_NAME}"
+"""The condition that the schema ``n`` is no part of the system, nor of a promotion's fence."""
 _FIRST_OID = 16384
 ADMIN = "admin"
 """The built-in superuser. It stands for the source's role of that name."""
@@ -27,7 +28,7 @@ def _not_in_extension(catalog: str, oid: str, kinds: str = "'e'") -> str:
     return f"{oid} NOT IN ({members})"
 
 
-_RELATIONS = f"pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace AND {IS_OWN} AND " + _not_in_extension(
+RELATIONS = f"pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace AND {IS_OWN} AND " + _not_in_extension(
     "pg_class", "c.oid"
 )
 _TYPES = f"pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace AND {IS_OWN} AND " + _not_in_extension(
@@ -37,7 +38,7 @@ _TYPES = f"pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace AND {IS_OWN} 
 _ROUTINES = f"pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace AND {IS_OWN} AND " + _not_in_extension(
     "pg_proc", "p.oid", "'e', 'i'"
 )
-_COLUMNS = f"{_RELATIONS} JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped"
+_COLUMNS = f"{RELATIONS} JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped"
 _IS_NOT_NULL_OF_COLUMN = "o.contype = 'n' AND o.conrelid = c.oid AND o.conkey[1] = a.attnum"
 _OWNER = "pg_get_userbyid(c.relowner), n.nspname"
 """The fields of the ``Owner`` of the relation ``c``."""
@@ -90,7 +91,7 @@ def locale_options(provider: str, collate: str, ctype: str, locale: str) -> str:
 def _tables(database: Database) -> dict[str, Table]:
     text = f"""SELECT c.oid, n.nspname, c.relname, pg_get_partkeydef(c.oid), c.relispartition, c.relfilenode,
             pg_get_userbyid(c.relowner)
-        FROM {_RELATIONS} WHERE c.relkind IN ('r', 'p') ORDER BY c.oid"""
+        FROM {RELATIONS} WHERE c.relkind IN ('r', 'p') ORDER BY c.oid"""
     tables = {
         oid: Table(int(oid), schema, name, key, is_partition == "t", file, Owner(owner, schema))
         for oid, schema, name, key, is_partition, file, owner in rows(database, text)
@@ -198,7 +199,7 @@ def _types(database: Database) -> Iterator[Part]:
             create = f"{domain} {f'ADD CONSTRAINT {constraint}' if constraint else 'SET'} NOT NULL"
             yield Part(f"NOT NULL of domain {name}", [create], f"{domain} DROP NOT NULL", limits_rows=True)
     text = f"""SELECT c.reltype::regtype, quote_ident(a.attname) || ' ' || {_COLUMN_TYPE}
-        FROM {_RELATIONS} AND {_not_in_extension("pg_type", "c.reltype")}
+        FROM {RELATIONS} AND {_not_in_extension("pg_type", "c.reltype")}
             LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
         WHERE c.relkind = 'c' ORDER BY c.oid, a.attnum"""
     for name, fields in _grouped(database, text).items():
@@ -215,7 +216,7 @@ def _types(database: Database) -> Iterator[Part]:
 def _sequences(database: Database) -> Iterator[Part]:
     text = f"""SELECT c.oid::regclass, s.seqtypid::regtype, {_SEQUENCE_OPTIONS}, d.deptype, d.refobjid::regclass,
             quote_ident(a.attname), a.attidentity, {_OWNER}
-        FROM {_RELATIONS} JOIN pg_sequence s ON s.seqrelid = c.oid
+        FROM {RELATIONS} JOIN pg_sequence s ON s.seqrelid = c.oid
             LEFT JOIN pg_depend d ON d.objid = c.oid AND d.classid = 'pg_class'::regclass
                 AND d.refclassid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
             LEFT JOIN pg_attribute a ON a.attrelid = d.refobjid AND a.attnum = d.refobjsubid
@@ -322,7 +323,7 @@ def _limits(database: Database) -> Iterator[Part]:
     """A partition gets its own indexes and checks, before those of its parent, which then adopt them."""
     order = "c.relkind = 'p', (SELECT count(*) FROM pg_partition_ancestors(c.oid)) DESC"
     text = f"""SELECT i.indexrelid, i.indexrelid::regclass, pg_get_indexdef(i.indexrelid), i.indisunique, {_OWNER}
-        FROM {_RELATIONS} JOIN pg_index i ON i.indrelid = c.oid
+        FROM {RELATIONS} JOIN pg_index i ON i.indrelid = c.oid
         WHERE (i.indisvalid OR c.relkind = 'p') AND i.indexrelid NOT IN (
             SELECT conindid FROM pg_constraint WHERE contype IN ('p', 'u', 'x'))
         ORDER BY {order}, i.indexrelid"""
@@ -332,7 +333,7 @@ def _limits(database: Database) -> Iterator[Part]:
         yield Part(f"index {name}", [create], drop, limits_rows=True, oid=lasting, runs_as=Owner(*owner))
     text = f"""SELECT o.oid, 'TABLE', c.oid::regclass::text, quote_ident(o.conname), pg_get_constraintdef(o.oid),
             o.contype, {_OWNER}
-        FROM {_RELATIONS} JOIN pg_constraint o ON o.conrelid = c.oid
+        FROM {RELATIONS} JOIN pg_constraint o ON o.conrelid = c.oid
         WHERE o.contype IN ('u', 'x', 'c') OR o.contype = 'f' AND o.conparentid = 0
         ORDER BY o.contype = 'f', {order}, o.oid"""
     of_domains = f"""SELECT o.oid, 'DOMAIN', t.oid::regtype::text, quote_ident(o.conname), pg_get_constraintdef(o.oid),
@@ -349,7 +350,7 @@ def _limits(database: Database) -> Iterator[Part]:
 def _partitions(database: Database) -> Iterator[Part]:
     text = f"""SELECT c.oid::regclass, i.inhparent::regclass, pg_get_expr(c.relpartbound, c.oid),
             pg_get_userbyid(p.relowner), n.nspname
-        FROM {_RELATIONS} JOIN pg_inherits i ON i.inhrelid = c.oid JOIN pg_class p ON p.oid = i.inhparent
+        FROM {RELATIONS} JOIN pg_inherits i ON i.inhrelid = c.oid JOIN pg_class p ON p.oid = i.inhparent
         WHERE c.relispartition AND c.relkind IN ('r', 'p')
         ORDER BY pg_get_expr(c.relpartbound, c.oid) = 'DEFAULT', c.oid"""
     for name, parent, bound, *owner in rows(database, text):
@@ -361,7 +362,7 @@ def _partitions(database: Database) -> Iterator[Part]:
 def _views(database: Database) -> Iterator[Part]:
     text = f"""SELECT c.oid::regclass, c.relkind, pg_get_viewdef(c.oid), array_to_string(c.reloptions, ', '),
             c.relispopulated, {_OWNER}
-        FROM {_RELATIONS} WHERE c.relkind IN ('v', 'm') ORDER BY c.oid"""
+        FROM {RELATIONS} WHERE c.relkind IN ('v', 'm') ORDER BY c.oid"""
     for name, kind, definition, options, is_populated, *owner in rows(database, text):
         query = definition.rstrip().removesuffix(";")
         if kind == "v":
@@ -378,8 +379,8 @@ def _views(database: Database) -> Iterator[Part]:
 
 def _table_parts(database: Database) -> Iterator[Part]:
     text = f"""SELECT c.oid::regclass, quote_ident(t.tgname), pg_get_triggerdef(t.oid), t.tgenabled
-        FROM {_RELATIONS} JOIN pg_trigger t ON t.tgrelid = c.oid
-        WHERE NOT t.tgisinternal AND t.tgparentid = 0 ORDER BY t.oid"""
+        FROM {RELATIONS} JOIN pg_trigger t ON t.tgrelid = c.oid
+        WHERE NOT t.tgisinternal AND t.tgparentid = 0 AND t.tgname !~ {_FENCE_NAME} ORDER BY t.oid"""
     for table, name, create, mode in rows(database, text):
         switch = {"D": "DISABLE", "R": "ENABLE REPLICA", "A": "ENABLE ALWAYS"}.get(mode)
         statements = [create, *([f"ALTER TABLE {table} {switch} TRIGGER {name}"] if switch else [])]
@@ -394,7 +395,7 @@ def _table_parts(database: Database) -> Iterator[Part]:
     text = f"""SELECT c.oid::regclass, c.relrowsecurity, c.relforcerowsecurity, c.relreplident,
             (SELECT quote_ident(x.relname) FROM pg_index i JOIN pg_class x ON x.oid = i.indexrelid
                 WHERE i.indrelid = c.oid AND i.indisreplident)
-        FROM {_RELATIONS} WHERE c.relkind IN ('r', 'p') ORDER BY c.oid"""
+        FROM {RELATIONS} WHERE c.relkind IN ('r', 'p') ORDER BY c.oid"""
     for table, is_secured, is_forced, identity, index in rows(database, text):
         alter, security = f"ALTER TABLE {table}", "ROW LEVEL SECURITY"
         if is_secured == "t":
@@ -435,7 +436,7 @@ _OWNED = {
 def _rights(database: Database) -> Iterator[Part]:
     guarded = f"""
         SELECT CASE c.relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END, c.oid::regclass::text, c.relowner, c.relacl
-            FROM {_RELATIONS} WHERE c.relkind IN ('r', 'p', 'v', 'm', 'S')
+            FROM {RELATIONS} WHERE c.relkind IN ('r', 'p', 'v', 'm', 'S')
         UNION ALL SELECT 'ROUTINE', p.oid::regprocedure::text, p.proowner, p.proacl FROM {_ROUTINES}
         UNION ALL SELECT 'TYPE', t.oid::regtype::text, t.typowner, t.typacl FROM {_TYPES}
             WHERE t.typtype IN ('e', 'd', 'r') OR t.typrelid IN (SELECT oid FROM pg_class WHERE relkind = 'c')
