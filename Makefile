@@ -206,7 +206,7 @@ asan: | $(PROTOC) ## The Rust tests under AddressSanitizer (needs a nightly tool
 
 ##@ Measure it
 .PHONY: bench
-bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY))$(findstring serve,$(ONLY)),mariadb) $(if $(findstring serve,$(ONLY)),postgres go-tpc) $(if $(findstring vectors,$(ONLY)),pgvector),mariadb postgres pgvector go-tpc) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
+bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY))$(findstring serve,$(ONLY)),mariadb) $(if $(findstring serve,$(ONLY)),postgres go-tpc) $(if $(findstring vectors,$(ONLY))$(findstring subs,$(ONLY))$(findstring large_tr,$(ONLY)),postgres pgvector),mariadb postgres pgvector go-tpc) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
 	$(PY) -m benches.run $(if $(ONLY),--only $(ONLY)) $(BENCH_ARGS)
 
 .PHONY: go-tpc

@@ -15,12 +15,13 @@ from benches.measure import median
 from benches.peers.servers import our_server
 from benches.queries import timed, timed_pairs
 from benches.report import Budget, Row
-from benches.tpch_sql import mean_row, same_rows, worst_row
+from benches.tpch_sql import KEYS, mean_row, same_rows, worst_row
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from pathlib import Path
 
+CHUNK_BYTES = 1 << 16
 ENOUGH_S = 0.5
 """A query is not repeated once its timed runs have taken this long."""
 
@@ -33,6 +34,27 @@ def ask(connection: Any, query: str) -> Any:
 def ask_duckdb(duck: Any, query: str) -> Any:
     """Return DuckDB's rows."""
     return duck.execute(query).fetchall()
+
+
+def write_csv(parquet: Path) -> str:
+    """Write a CSV file beside the Parquet file, and return the definitions of its columns."""
+    rows = duckdb.read_parquet(str(parquet))
+    rows.write_csv(str(parquet.with_suffix(".csv")), header=False)
+    return ", ".join(f"{name} {kind}" for name, kind in zip(rows.columns, rows.types, strict=True))
+
+
+def copy_csv(connection: Any, table: str, columns: str, parquet: Path) -> float:
+    """Load a table that has its primary key, and return the rows per second."""
+    with connection.cursor() as cursor, parquet.with_suffix(".csv").open("rb") as data:
+        cursor.execute(f"create table {table} ({columns}, primary key ({', '.join(KEYS[table])}))")
+
+        def load() -> None:
+            with cursor.copy(f"copy {table} from stdin (format csv)") as copy:
+                for chunk in iter(partial(data.read, CHUNK_BYTES), b""):
+                    copy.write(chunk)
+
+        seconds = timed(load)
+        return cursor.rowcount / seconds
 
 
 @contextmanager

@@ -25,7 +25,7 @@ SIZES = {
     "rounds": (5, "rounds of each comparison"),
     "seconds": (0.6, "length of one contestant's turn in a round; five times as long in the serve groups"),
     "updates": (2_000_000, "small updates in bytes; backtrack undoes at most half as many commits"),
-    "volume_gb": (5.0, "size of the large volume in reopen, clone and restore, and at most 1 GB of it in reprotect"),
+    "volume_gb": (5.0, "size of the data in reopen, clone, restore and large_transaction, and up to 1 GB in reprotect"),
     "scale": (1.0, "TPC-H scale factor, which large_tpch multiplies, and the size of the data in the serve groups"),
 }
 """The options that decide how much a run does, with their defaults."""

@@ -26,6 +26,7 @@ SECTIONS = {
     "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
     "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),
     "The change log and region replicas": ("change_log", "slots"),
+    "Subscriptions and large transactions": ("subscriptions", "large_transaction"),
     "Several processes": ("shared",),
     "Distributed clusters": ("distributed",),
     "Idle servers": ("idle",),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import re
 import secrets
 import socket
@@ -13,8 +14,11 @@ from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import psycopg
+
 from benches.peers.postgres_replication import Replicated
-from benches.peers.sysbench import Postgres, program
+from benches.peers.sysbench import Missing, Postgres, program
+from benches.report import ROOT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -72,6 +76,17 @@ class Single(Postgres):
         return self._driver.connect(self.url)
 
 
+class Postgres18(Single):
+    """The server that `make pgvector` installs, which has that extension."""
+
+    def find(self) -> None:
+        super().find()
+        programs = Path(os.environ.get("PGVECTOR_DIR", ROOT / ".pgvector")) / "bin"
+        self._initdb, self._postgres = programs / "initdb", programs / "postgres"
+        if not self._initdb.exists():
+            raise Missing("PostgreSQL 18: make pgvector")
+
+
 class Quorum(Replicated):
     """PostgreSQL with four of six synchronous copies. Clients reach it by a Unix socket, which is faster than TCP."""
 
@@ -81,6 +96,20 @@ class Quorum(Replicated):
     def url(self) -> str:
         """The primary, as libpq takes it."""
         return f"host={self._socket('primary')} user=bench dbname=postgres"
+
+
+def execute(url: str, text: str) -> Any:
+    """Run statements on a new connection, and return the first value of their result, if there is one."""
+    with psycopg.connect(url, autocommit=True) as connection:
+        cursor = connection.execute(text.encode())
+        return row[0] if cursor.description and (row := cursor.fetchone()) else None
+
+
+def new_database(url: str) -> str:
+    """Replace the database that is loaded with an empty one, and return its URL."""
+    execute(url, "drop database if exists loaded with (force)")
+    execute(url, "create database loaded")
+    return f"{url.rpartition('/')[0]}/loaded"
 
 
 def client_program(name: str, *arguments: object) -> str:
@@ -103,6 +132,6 @@ def transaction_rate(url: str, seconds: int, clients: int, *options: str) -> flo
     return float(re.findall(r"tps = ([\d.]+)", output)[0])
 
 
-def resident_kb(pid: int) -> int:
-    """Return the memory of a process."""
-    return int(re.findall(r"VmRSS:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[0])
+def resident_kb(pid: int, *, peak: bool = False) -> int:
+    """Return the memory of a process, or the most that it has had."""
+    return int(re.findall(rf"Vm{'HWM' if peak else 'RSS'}:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[0])

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import psycopg
 
 from benches.measure import in_turns
-from benches.peers.servers import Single, client_program, our_server, pgbench
+from benches.peers.servers import Single, client_program, new_database, our_server, pgbench
 from benches.queries import timed
 from benches.report import Budget, Row
 from benches.shapes import shop
@@ -23,14 +23,6 @@ SHOP_SCALE = 0.1
 ROUNDS_MAX = 3
 
 
-def _new_database(url: str) -> str:
-    """Replace the database that is loaded with an empty one, and return its URL."""
-    with psycopg.connect(url, autocommit=True) as connection:
-        connection.execute("drop database if exists loaded")
-        connection.execute("create database loaded")
-    return f"{url.rpartition('/')[0]}/loaded"
-
-
 def run(context: Context) -> Iterator[Row]:
     """Load an empty database in each turn. PostgreSQL writes the dumps."""
     context.folder.chmod(0o755)
@@ -39,14 +31,14 @@ def run(context: Context) -> Iterator[Row]:
 
         def compare(what: str, load: Callable[[str], object]) -> Row:
             def seconds(url: str) -> float:
-                return timed(partial(load, _new_database(url)))
+                return timed(partial(load, new_database(url)))
 
             peer = "PostgreSQL", partial(seconds, server.url), Budget("<=", 1.5)
             rounds = min(context.rounds, ROUNDS_MAX)
             return in_turns("serve_loads", what, "s", partial(seconds, our_url), peer, rounds, warm_up=False)
 
         def compare_restores(what: str, fill: Callable[[str], object]) -> Row:
-            fill(source := _new_database(server.url))
+            fill(source := new_database(server.url))
             client_program("pg_dump", "--format=custom", "--compress=0", f"--file={dump}", source)
             options = "--no-owner", "--no-privileges", "--exit-on-error", dump, "--dbname"
             return compare(f"pg_restore of {what}", partial(client_program, "pg_restore", *options))

@@ -5,14 +5,13 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-import duckdb
 import psycopg
 
 import aurora_engine as au
 from benches.peers.servers import Single, our_server
-from benches.queries import timed, timed_pairs
+from benches.queries import timed_pairs
 from benches.report import Budget, Row
-from benches.reporting import ask, check_answers, duckdb_rows, time_alone, time_beside_duckdb
+from benches.reporting import ask, check_answers, copy_csv, duckdb_rows, time_alone, time_beside_duckdb, write_csv
 from benches.tpch import generate_files
 from benches.tpch_sql import KEYS, QUERIES, mean_row, same_rows
 
@@ -23,7 +22,6 @@ if TYPE_CHECKING:
     from benches.groups import Context
 
 GROUP = "serve_tpch"
-CHUNK_BYTES = 1 << 16
 POSTGRES_SETTINGS = (
     "shared_buffers=2GB",
     "work_mem=256MB",
@@ -42,27 +40,6 @@ POSTGRES_INDEXES = (
     "lineitem (l_suppkey)",
 )
 """The foreign keys that no primary key begins with. aurora-engine gets no index."""
-
-
-def _write_csv(parquet: Path) -> str:
-    """Write a CSV file beside the Parquet file, and return the definitions of its columns."""
-    rows = duckdb.read_parquet(str(parquet))
-    rows.write_csv(str(parquet.with_suffix(".csv")), header=False)
-    return ", ".join(f"{name} {kind}" for name, kind in zip(rows.columns, rows.types, strict=True))
-
-
-def _copy(connection: Any, table: str, columns: str, parquet: Path) -> float:
-    """Load a table that has its primary key, and return the rows per second."""
-    with connection.cursor() as cursor, parquet.with_suffix(".csv").open("rb") as data:
-        cursor.execute(f"create table {table} ({columns}, primary key ({', '.join(KEYS[table])}))")
-
-        def load() -> None:
-            with cursor.copy(f"copy {table} from stdin (format csv)") as copy:
-                for chunk in iter(partial(data.read, CHUNK_BYTES), b""):
-                    copy.write(chunk)
-
-        seconds = timed(load)
-        return cursor.rowcount / seconds
 
 
 def _against_embedded(context: Context, lineitem: Path, writer: Any) -> Iterator[Row]:
@@ -90,10 +67,10 @@ def run(context: Context) -> Iterator[Row]:
     """Load the same files into each server and ask it, while the other one is not running."""
     context.folder.chmod(0o755)
     files = generate_files(KEYS, context.folder, context.scale)
-    columns = {table: _write_csv(file) for table, file in files.items()}
+    columns = {table: write_csv(file) for table, file in files.items()}
 
     def load(connection: Any) -> float:
-        return {table: _copy(connection, table, columns[table], file) for table, file in files.items()}["lineitem"]
+        return {table: copy_csv(connection, table, columns[table], file) for table, file in files.items()}["lineitem"]
 
     with our_server(context.folder / "ours") as (url, _), psycopg.connect(url, autocommit=True) as connection:
         our_rate = load(connection)

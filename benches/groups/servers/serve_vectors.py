@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import os
 import struct
 import time
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -15,8 +13,7 @@ import psycopg
 
 from benches import report
 from benches.measure import in_turns
-from benches.peers.servers import FOR_SSD, Single, our_server
-from benches.peers.sysbench import Missing
+from benches.peers.servers import FOR_SSD, Postgres18, our_server
 from benches.report import Budget, Row
 
 if TYPE_CHECKING:
@@ -35,17 +32,6 @@ NEAREST = 10
 RECALL = 0.95
 EF_SEARCH = (12, 15, 20, 25, 30, 40, 50, 65, 80, 100, 130, 160, 200, 300, 500, 1000)
 SEARCH = f"SELECT id FROM items ORDER BY embedding <=> $1 LIMIT {NEAREST}".encode()
-
-
-class Pgvector(Single):
-    """The server that `make pgvector` installs."""
-
-    def find(self) -> None:
-        super().find()
-        programs = Path(os.environ.get("PGVECTOR_DIR", report.ROOT / ".pgvector")) / "bin"
-        self._initdb, self._postgres = programs / "initdb", programs / "postgres"
-        if not self._initdb.exists():
-            raise Missing("pgvector: make pgvector")
 
 
 def embeddings(count: int) -> Any:
@@ -121,7 +107,7 @@ def run(context: Context) -> Iterator[Row]:
     # With its default memory, pgvector would build most of the graph on disk, several times more slowly.
     with (
         our_server(context.folder / "ours") as (our_url, _),
-        Pgvector(context.folder, *FOR_SSD, "maintenance_work_mem=1GB") as server,
+        Postgres18(context.folder, *FOR_SSD, "maintenance_work_mem=1GB") as server,
         psycopg.connect(our_url, autocommit=True) as to_ours,
         psycopg.connect(server.url, autocommit=True) as to_theirs,
     ):
