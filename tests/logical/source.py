@@ -60,15 +60,14 @@ class Source:
         subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE_S)
 
     def close(self) -> None:
-        def drop_slots() -> bool:
-            idle = f"FROM pg_replication_slots WHERE database = '{self.name}' AND NOT active"
-            with contextlib.suppress(psycopg.errors.ObjectInUse, psycopg.errors.UndefinedObject):
-                self.sql(f"SELECT pg_drop_replication_slot(slot_name) {idle}")
-            return not self.slots()
+        def is_dropped() -> bool:
+            # That drops the slots too, once their senders have noticed that the follower has gone.
+            with contextlib.suppress(psycopg.errors.ObjectInUse), self.server.connect() as connection:
+                connection.execute(f"DROP DATABASE {self.name} WITH (FORCE)")
+                return True
+            return False
 
-        eventually(drop_slots, every_s=0.05)
-        with self.server.connect() as connection:
-            connection.execute(f"DROP DATABASE {self.name} WITH (FORCE)")
+        eventually(is_dropped, every_s=0.05)
 
 
 def query_of(db: au.Cluster, database: str = "aurora") -> Query:

@@ -94,7 +94,7 @@ def test_a_fence_stops_open_transactions_and_every_interface(db: au.Cluster) -> 
             copy.write_row([1])
         with pytest.raises(au.AuroraError, match="has moved"), own.transaction() as tx:
             tx.insert(table, {"id": 1})
-        with pytest.raises(au.AuroraError, match="has moved|trigger"):
+        with pytest.raises(au.AuroraError, match=r"has moved|trigger"):
             own.load(table, [{"id": 1}])
         assert texts(query_of(own), "t") == []
 

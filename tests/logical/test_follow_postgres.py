@@ -12,7 +12,7 @@ import psycopg
 import pytest
 
 import aurora_engine as au
-from aurora_engine.exceptions import ReplicationStopped
+from aurora_engine.exceptions import InvalidOption, ReplicationStopped
 from aurora_engine.replication.postgres import fencing, mirror
 from aurora_engine.replication.postgres.subscription import Subscription
 from tests.cli.serving import PROGRAM, serving
@@ -40,7 +40,8 @@ def run(*arguments: object) -> subprocess.CompletedProcess:
 def assert_mirrors(source: Source, db: au.Cluster) -> None:
     """The rows are equal, and PostgreSQL's own ``pg_dump`` finds the same schema on both sides."""
     assert [one for one in db.compare_with_postgres() if not one.is_equal] == []
-    assert db.replication().error is None
+    # The comparison makes the follower connect again, and the slot may still be in use.
+    eventually(lambda: db.replication().error is None, every_s=0.05)
     for (table,) in source.sql("SELECT oid::regclass::text FROM pg_class WHERE relkind = 'r' AND oid >= 16384"):
         assert texts(query_of(db, source.name), table) == texts(source.sql, table), table
     with db.serve("127.0.0.1", 0, trust=True) as server:
@@ -76,7 +77,8 @@ def test_a_database_moves_with_all_its_objects(cluster_dir):
         assert_mirrors(shop, db)
         with pytest.raises(au.AuroraError, match="read-only"):
             query("DELETE FROM customers")
-        assert (db.replication().state, db.replication().retained_bytes >= 0) == ("following", True)
+        eventually(lambda: db.replication().state == "following", every_s=0.05)
+        assert db.replication().retained_bytes >= 0
         assert shop.url.split(":")[2].split("@")[0] not in str(db.status())
         db.promote()
         assert (db.replication(), db.subscriptions()) == (None, [])
@@ -153,7 +155,7 @@ def test_a_fence_lets_the_last_write_arrive_and_refuses_all_later_ones(source, d
         with pytest.raises(psycopg.errors.ReadOnlySqlTransaction, match="has moved") as raised:
             source.sql(f"SET session_replication_role = replica; {statement}")
     assert_untouched(source)
-    query("INSERT INTO t DEFAULT VALUES; INSERT INTO p VALUES (1)")
+    query("INSERT INTO t DEFAULT VALUES")
     assert (texts(source.sql, "t"), texts(query, "t")) == (["(1)"], ["(1)", "(2)"])
     source.sql(raised.value.diag.message_hint.partition(": ")[2])
     source.sql("DELETE FROM t")
@@ -163,7 +165,7 @@ def test_a_fence_lets_the_last_write_arrive_and_refuses_all_later_ones(source, d
 def test_a_promotion_that_fails_removes_its_fence(source, db, monkeypatch):
     source.sql("CREATE TABLE t (id int PRIMARY KEY)")
     db.follow_postgres(source.url)
-    with pytest.raises(au.InvalidOption, match="catches up"):
+    with pytest.raises(InvalidOption, match="catches up"):
         db.promote(fence_source=True, catch_up=False)
     close_tables = fencing.close_tables
 
@@ -285,8 +287,7 @@ def test_a_new_table_without_a_replica_identity_is_reported_and_not_published(so
     source.sql("CREATE TABLE t (id int PRIMARY KEY)")
     db.follow_postgres(source.url)
     source.sql("CREATE TABLE keyless AS SELECT 1 n; INSERT INTO t VALUES (1)")
-    eventually(lambda: "keyless has no replica identity" in (db.replication().error or ""), every_s=0.1)
-    assert db.replication().problem is not None
+    eventually(lambda: (now := db.replication()).problem and "keyless has no replica" in now.error, every_s=0.1)
     source.sql("UPDATE keyless SET n = 2")
     assert [(one.table, one.rows) for one in db.compare_with_postgres() if not one.is_equal] == [
         ("public.keyless", None)

@@ -87,7 +87,8 @@ def test_the_owner_follows_for_a_member_that_has_left_and_so_does_the_next_owner
             if is_mirror:
                 member.follow_postgres(source.url, database="aurora")
             else:
-                query_of(member)("; ".join(TABLES))
+                for statement in TABLES:
+                    member.sql(statement)
                 subscribe(source, member)
         source.sql(change(2))
         assert_equal(source, query_of(heir), "history", "total")

@@ -3,6 +3,8 @@
 import os
 import shutil
 import signal
+import socket
+from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
@@ -18,10 +20,12 @@ from tests.logical.source import (
     stopped,
     subscribe,
     subscription_to,
+    texts,
 )
 from tests.server.certificates import self_signed
 from tests.server.running import serving
 from tests.sql import postgres
+from tests.support import PATIENCE_S, eventually
 
 OFFLINE = (
     "CREATE SUBSCRIPTION {} CONNECTION 'host=127.0.0.1 port=1 password=secret' PUBLICATION p WITH (connect = false{})"
@@ -122,7 +126,8 @@ def test_the_catalog_shows_it_and_a_drop_removes_its_slot(source, db):
     text = f"SELECT worker_type, pid, latest_end_lsn >= '{written}' FROM pg_stat_subscription"
     assert query(text) == [("apply", os.getpid(), True)]
     assert query(f"SELECT remote_lsn >= '{written}' FROM pg_replication_origin_status") == [(True,)]
-    assert source.sql("SELECT application_name FROM pg_stat_replication") == [("s",)]
+    # The senders of the statement and of the copy may still be ending.
+    eventually(lambda: source.sql("SELECT application_name FROM pg_stat_replication") == [("s",)], every_s=0.05)
     assert "subscription s in aurora, following" in str(db.status())
     db.sql("DROP SUBSCRIPTION s")
     assert (source.slots(), db.subscriptions()) == ([], [])
@@ -137,13 +142,55 @@ def test_a_failed_create_leaves_no_slot(source, db):
 
 def test_a_canceled_create_leaves_no_slot(source, db):
     source.sql("CREATE PUBLICATION p")
-    with source.connect() as blocker, db.sql_session() as session:
+    with serving(db) as served, served.connect() as own, ThreadPoolExecutor(1) as pool, source.connect() as blocker:
         # A new slot waits for this transaction.
         blocker.execute("BEGIN; SELECT txid_current()")
-        session.sql("SET statement_timeout = '1s'")
-        with pytest.raises(au.AuroraError, match="timeout"):
-            session.sql(subscription_to(source))
-        postgres.eventually(lambda: not source.slots(), every_s=0.05)
+        creation = pool.submit(own.execute, subscription_to(source))
+        eventually(source.slots, every_s=0.05)
+        own.cancel()
+        with pytest.raises(psycopg.errors.QueryCanceled):
+            creation.result(PATIENCE_S)
+        eventually(lambda: not source.slots(), every_s=0.05)
+
+
+def test_an_open_transaction_that_alters_one_holds_up_no_other(source, db):
+    create_both(source, db, "CREATE TABLE t (id int PRIMARY KEY)")
+    db.sql(OFFLINE.format("other", ""))
+    subscribe(source, db)
+    with db.sql_session() as session:
+        session.sql("BEGIN")
+        session.sql("ALTER SUBSCRIPTION other SET (binary)")
+        session.sql(OFFLINE.format("third", ""))
+        source.sql("INSERT INTO t VALUES (1)")
+        eventually(lambda: texts(query_of(db), "t") == ["(1)"], every_s=0.05)
+        db.sql("ALTER SUBSCRIPTION s DISABLE")
+        session.sql("ALTER SUBSCRIPTION other SKIP (lsn = '0/1')")
+        session.sql("COMMIT")
+    found = query_of(db)("SELECT subname, subenabled, subbinary, subskiplsn::text FROM pg_subscription ORDER BY 1")
+    assert found == [("other", False, True, "0/1"), ("s", False, False, "0/0"), ("third", False, False, "0/0")]
+
+
+def test_a_statement_that_has_waited_for_another_keeps_its_change(db):
+    db.sql(OFFLINE.format("s", ""))
+    with serving(db) as served, served.connect() as first, served.connect() as second, ThreadPoolExecutor(1) as pool:
+        with first.transaction():
+            first.execute("ALTER SUBSCRIPTION s SET (binary)")
+            later = pool.submit(second.execute, "ALTER SUBSCRIPTION s SET (disable_on_error)")
+            waits = "SELECT 1 FROM pg_locks WHERE NOT granted"
+            eventually(lambda: later.done() or bool(first.execute(waits).fetchall()), every_s=0.05)
+        later.result(PATIENCE_S)
+    assert db.sql("SELECT subbinary, subdisableonerr FROM pg_subscription").to_list() == [(True, True)]
+
+
+def test_a_server_that_announces_a_huge_message_is_left_at_once(db):
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor(1) as pool:
+        where = f"host=127.0.0.1 port={listener.getsockname()[1]} sslmode=disable connect_timeout={PATIENCE_S}"
+        creation = pool.submit(db.sql, f"CREATE SUBSCRIPTION s CONNECTION '{where}' PUBLICATION p")
+        listener.settimeout(PATIENCE_S)
+        with listener.accept()[0] as peer:
+            peer.sendall(b"R" + (1 << 20).to_bytes(4))
+            with pytest.raises(au.SqlError, match="does not speak PostgreSQL's protocol"):
+                creation.result()
 
 
 def test_a_database_with_a_subscription_is_neither_dropped_nor_copied_with_it(db):
@@ -202,7 +249,7 @@ def test_a_role_that_is_no_superuser_gets_only_its_own_rights(source, db):
         session.sql(subscription_to(source))
     assert 'cannot SET ROLE to "admin"' in stopped(query_of(db))
     db.sql("ALTER TABLE t OWNER TO mover")
-    postgres.eventually(lambda: db.subscriptions()[0].error is None, every_s=0.05)
+    eventually(lambda: db.subscriptions()[0].error is None, every_s=0.05)
     source.sql("INSERT INTO t VALUES (2)")
     assert_equal(source, query_of(db), "t")
 

@@ -35,7 +35,7 @@ from aurora_engine.cli.common import (
 from aurora_engine.cluster.change_log import RETENTION_MAX
 from aurora_engine.exceptions import InvalidOption, ReplicationStopped
 from aurora_engine.replication.postgres import mirror
-from aurora_engine.replication.postgres.source import lsn_text
+from aurora_engine.replication.state import lsn_text
 from aurora_engine.server.password import announcement, apply_password, generate_missing_password, has_password
 from aurora_engine.status import size
 

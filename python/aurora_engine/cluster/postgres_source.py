@@ -28,6 +28,8 @@ from aurora_engine.replication.state import SubscriptionStatus
 from aurora_engine.replication.worker import RETRY_S
 
 _POLL_S = 0.02
+_RECONNECT_S = 30.0
+"""How long a catch-up waits for the follower to connect. A busy source takes a while to free the slot for it."""
 _QUIET_S = 1.0
 """A promotion watches the source for writes for at least this long."""
 _NOT_PROMOTED = "so it was not promoted; to promote it as it is, pass catch_up=False (--no-catch-up)"
@@ -208,11 +210,14 @@ class PostgresFollowing(MySqlFollowing):
         while True:
             with source.snapshot(subscription.connect) as taken, taken.link() as link:
                 wanted, faults = mirror.wanted_schema(link)
-            while source.parse_lsn((entries := self._running(subscription).read())[state.POSITION]) < taken.lsn or (
+            heard_at = time.monotonic()
+            while state.parse_lsn((entries := self._running(subscription).read())[state.POSITION]) < taken.lsn or (
                 "=i" in entries.get(state.TABLES, "")
             ):
-                if error := entries.get(state.APPLY_ERROR) or entries.get(state.LINK_ERROR):
-                    raise LinkError(error)
+                if state.LINK_ERROR not in entries:
+                    heard_at = time.monotonic()
+                if state.APPLY_ERROR in entries or time.monotonic() - heard_at > _RECONNECT_S:
+                    raise LinkError(entries.get(state.APPLY_ERROR) or entries.get(state.LINK_ERROR))
                 time.sleep(_POLL_S)
             for _ in range(50):
                 digest = Digest.parse(Subscription.of(self, subscription.oid).digest or "")
@@ -313,7 +318,7 @@ class PostgresFollowing(MySqlFollowing):
             mirror.leave_source(subscription)
         except LinkError as error:
             _log.warning("the replication slot was not dropped: %s", error)
-        position = source.parse_lsn(subscription.read()[state.POSITION])
+        position = state.parse_lsn(subscription.read()[state.POSITION])
         with subscription.batch() as batch:
             if not sequences:
                 mirror.pass_stored_numbers(batch)

@@ -89,6 +89,17 @@ def update(
     return _engine.update_replication_state(cluster, list((expected or {}).items()), list(stored.items()))
 
 
+def parse_lsn(text: str) -> int:
+    """Reads a position of PostgreSQL's log, like ``16/B374D848``."""
+    high, _, low = text.partition("/")
+    return int(high, 16) << 32 | int(low, 16)
+
+
+def lsn_text(lsn: int) -> str:
+    """The reverse of ``parse_lsn``."""
+    return f"{lsn >> 32:X}/{lsn & 0xFFFF_FFFF:X}"
+
+
 def subscription_name(oid: int, name: str) -> str:
     """The name in the state of an entry of a subscription."""
     return f"subscription {oid} {name}"
@@ -284,5 +295,7 @@ def subscription_status(
     error, position = entries.get(APPLY_ERROR) or entries.get(LINK_ERROR), entries.get(POSITION)
     if RUN not in entries:
         return SubscriptionStatus(*name, "disabled", position, None, error)
-    is_copying = error is None and "=i" in entries.get(TABLES, "")
+    # A table that was copied at a later position has rows that the others still lack.
+    copied_at = [item.partition("=")[2] for item in entries.get(TABLES, "").split()]
+    is_copying = error is None and any(at == "i" or parse_lsn(at) > parse_lsn(position or "0/0") for at in copied_at)
     return SubscriptionStatus(*name, "copying" if is_copying else _activity(entries), position, _lag(entries), error)

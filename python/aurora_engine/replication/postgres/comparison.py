@@ -15,8 +15,9 @@ from aurora_engine.exceptions import ReplicationStopped
 from aurora_engine.replication import state
 from aurora_engine.replication.postgres import catalog, source
 from aurora_engine.replication.postgres.parts import Table
-from aurora_engine.replication.postgres.source import lsn_text, parse_lsn, quoted
+from aurora_engine.replication.postgres.source import quoted
 from aurora_engine.replication.postgres.subscription import Subscription
+from aurora_engine.replication.state import lsn_text, parse_lsn
 
 _HOLD_S = 20.0
 _POLL_S = 0.02

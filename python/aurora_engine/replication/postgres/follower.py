@@ -39,9 +39,10 @@ class SubscriptionFollower(Follower):
     def __init__(self, cluster: _engine.Cluster, oid: int) -> None:
         self._oid, self._is_copying, self._failing_since = oid, False, time.monotonic()
         self._sequences: mirror.Sequences = {}
-        self._is_applying = False
-        self._failed_at: str | None = None
-        """The position after which a transaction could not be applied."""
+        self._after_failure: int | None = None
+        """The position at which the transaction that has just failed has passed."""
+        self._stopped_before: int | None = None
+        """The same for the one whose error is stored."""
         super().__init__(cluster, only_as_owner=False)
 
     def _subscription(self) -> Subscription:
@@ -58,9 +59,9 @@ class SubscriptionFollower(Follower):
 
     @contextlib.contextmanager
     def _applier(self, stored: state.State) -> Iterator[Apply]:
-        self._failing_since, self._is_copying, self._is_applying = time.monotonic(), False, False
-        hold = source.parse_lsn(stored[state.HOLD]) if state.HOLD in stored else None
-        if hold is not None and source.parse_lsn(stored[state.POSITION]) >= hold:
+        self._failing_since, self._is_copying, self._after_failure = time.monotonic(), False, None
+        hold = state.parse_lsn(stored[state.HOLD]) if state.HOLD in stored else None
+        if hold is not None and state.parse_lsn(stored[state.POSITION]) >= hold:
             yield lambda *_: self._stand()
             return
         with as_link_error(), contextlib.ExitStack() as stack:
@@ -106,14 +107,14 @@ class SubscriptionFollower(Follower):
                     raise ReplicationChanged("the source's schema has changed")
                 next_look = time.monotonic() + max(_LOOK_MIN_S, _LOOK_WORK * (time.monotonic() - began))
             try:
-                self._is_applying = True
                 # The error stays until that transaction has passed. The source may take a while to send it again.
-                while (count := applier.apply(most)) == 0 and self._failed_at is not None:
-                    if self._read().get(state.POSITION) != self._failed_at:
+                while (count := applier.apply(most)) == 0 and self._stopped_before is not None:
+                    if state.parse_lsn(self._read()[state.POSITION]) >= self._stopped_before:
                         break
-                self._is_applying, self._failed_at = False, None
-            except SqlError as error:
-                if link is None or error.sqlstate != _UNDEFINED_COLUMN:
+                self._stopped_before = None
+            except AuroraError as error:
+                self._after_failure = applier.position_after_failure()
+                if link is None or not isinstance(error, SqlError) or error.sqlstate != _UNDEFINED_COLUMN:
                     raise
                 # Without a change that is still there, the column has come and gone between two looks.
                 if not self._look(link):
@@ -166,7 +167,7 @@ class SubscriptionFollower(Follower):
         cause = ", ".join([str(error), *getattr(error, "__notes__", ())])
         changes: dict[str, str | None] = {state.APPLY_ERROR: cause, state.LINK_ERROR: None, state.PROCESS: None}
         changes[counter] = str(int(self._read().get(counter, 0)) + 1)
-        self._failed_at = self._read().get(state.POSITION) if self._is_applying else None
+        self._stopped_before = self._after_failure
         if subscription.disable_on_error:
             changes[state.RUN] = None
         if cause != stored.get(state.APPLY_ERROR):

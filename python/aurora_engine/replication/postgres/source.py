@@ -9,6 +9,9 @@ from dataclasses import dataclass
 from typing import Protocol, cast
 
 from aurora_engine import _engine
+from aurora_engine.exceptions import SqlError
+from aurora_engine.replication.links import LinkError
+from aurora_engine.replication.state import parse_lsn
 
 Connect = Callable[[bool], "_engine.PostgresLink"]
 """Opens a connection. With true, it also takes the commands of the replication protocol."""
@@ -59,17 +62,6 @@ def reading(link: _engine.PostgresLink) -> Iterator[_engine.PostgresLink]:
     link.query("COMMIT")
 
 
-def parse_lsn(text: str) -> int:
-    """Reads a position like ``16/B374D848``."""
-    high, _, low = text.partition("/")
-    return int(high, 16) << 32 | int(low, 16)
-
-
-def lsn_text(lsn: int) -> str:
-    """The reverse of ``parse_lsn``."""
-    return f"{lsn >> 32:X}/{lsn & 0xFFFF_FFFF:X}"
-
-
 @dataclass(frozen=True, slots=True)
 class Snapshot:
     """A state of the source that has exactly the commits before a position."""
@@ -82,7 +74,11 @@ class Snapshot:
     def link(self) -> Iterator[_engine.PostgresLink]:
         """Opens a connection that sees it."""
         with connection(self.connect) as link, reading(link):
-            link.query(f"SET TRANSACTION SNAPSHOT {literal(self.name)}")
+            try:
+                link.query(f"SET TRANSACTION SNAPSHOT {literal(self.name)}")
+            except SqlError as error:
+                # It has gone with its connection, as in a restart of the source.
+                raise LinkError(f"the source has lost a snapshot: {error}") from error
             yield link
 
 

@@ -261,6 +261,13 @@ impl PostgresApplier {
         detach(py, || self.0.lock().as_ref()?.failed_table())
     }
 
+    /// After an error: a position that only an applier which has got past its cause can store.
+    fn position_after_failure(&self, py: Python<'_>) -> Option<u64> {
+        detach(py, || {
+            Some(self.0.lock().as_ref()?.position_after_failure())
+        })
+    }
+
     /// Disconnects, which frees the slot.
     fn close(&self, py: Python<'_>) {
         detach(py, || *self.0.lock() = None);

@@ -204,21 +204,13 @@ impl PostgresApplier {
         let checked = check_slot(&mut link, &slot, progress, waiter);
         // Another process may have applied and confirmed more since the state was read.
         let before = [&expected[..], &[entry(Entry::Position)]].concat();
-        let store = |changes: &StateChanges| {
-            let stored = database
-                .cluster()
-                .update_replication_state(&before, changes, interrupt);
-            stored
-                .and_then(|is_same| {
-                    is_same
-                        .then_some(())
-                        .ok_or_else(|| LogFault::Superseded.into())
-                })
-                .or_sql()
+        let txn = database.cluster().begin_waiting(waiter).or_sql()?;
+        let store = |changes: &StateChanges| match txn.update_state(&before, changes, interrupt) {
+            Ok(false) => Err(LogFault::Superseded).or_sql(),
+            stored => stored.map(drop).or_sql(),
         };
         let (position, system) = checked.or_else(|error| store(&Vec::new()).and(Err(error)))?;
         let command = start_command(&subscribed, &slot, (position, link.version()));
-        link.start_stream(&command, &waiter)?;
         store(&vec![
             (Entry::Position.name(oid), Some(lsn_text(position))),
             (Entry::System.name(oid), Some(system)),
@@ -227,6 +219,9 @@ impl PostgresApplier {
                 Some(std::process::id().to_string()),
             ),
         ])?;
+        // The entries are still locked, so the slot is never taken after ALTER SUBSCRIPTION ... DISABLE has returned.
+        link.start_stream(&command, &waiter)?;
+        txn.commit(waiter).or_sql()?;
         let now = Instant::now();
         let mut applier = PostgresApplier {
             states: progress.tables(),
@@ -259,6 +254,14 @@ impl PostgresApplier {
         self.table
     }
 
+    /// After an error: a position that only an applier which has got past its cause can store.
+    pub fn position_after_failure(&self) -> u64 {
+        match self.within {
+            Within::Transaction(start) => start + 1,
+            _ => self.position.max(self.stored + 1),
+        }
+    }
+
     /// Applies up to `most` transactions durably and atomically, and returns their number. That is 0 if the source is idle.
     /// Returns `None` once all of its reach is applied.
     pub fn apply(&mut self, most: usize, interrupt: &dyn Fn() -> bool) -> Result<Option<usize>> {
@@ -270,6 +273,11 @@ impl PostgresApplier {
 
     fn is_done(&self) -> bool {
         self.reach.until.is_some_and(|until| self.position >= until)
+    }
+
+    /// Whether storing the position would end the state "copying".
+    fn ends_copy(&self) -> bool {
+        (self.states.consistent_from()).is_some_and(|at| self.stored < at && at <= self.position)
     }
 
     fn apply_some(&mut self, most: usize, waiter: Interruptible<'_>) -> Result<Option<usize>> {
@@ -305,8 +313,9 @@ impl PostgresApplier {
             }
             // A source that shuts down waits until all that it has sent is confirmed.
             let has_moved = self.position > self.stored || self.is_behind && is_idle;
+            let is_awaited = is_asked || has_moved && self.ends_copy();
             if self.batch.is_some()
-                || has_moved && (is_asked || self.stored_at.elapsed() >= REPORT_PERIOD)
+                || has_moved && (is_awaited || self.stored_at.elapsed() >= REPORT_PERIOD)
             {
                 let is_behind = self.batch.is_some() && self.link.has_more();
                 self.commit(is_behind, waiter)?;

@@ -21,6 +21,9 @@ use crate::upstream::{Transport, broken, silent};
 
 const CONNECT_TIME: Duration = Duration::from_secs(10);
 const READ_BYTES: usize = 128 << 10;
+/// PostgreSQL cannot build a larger message. A server that has not let anybody in yet has little to say.
+const MESSAGE_BYTES_MAX: usize = 1 << 30;
+const LOGIN_MESSAGE_BYTES_MAX: usize = 32 << 10;
 const HEADER_BYTES: usize = 5;
 const COPY_BOTH_TAG: u8 = b'W';
 
@@ -41,6 +44,7 @@ pub struct PostgresLink {
     info: ConnectionInfo,
     pub(super) transport: Transport,
     incoming: Incoming,
+    message_bytes_max: usize,
     /// The major version of the server.
     pub(super) version: u32,
     /// What cancels a command.
@@ -64,9 +68,13 @@ fn at_source(error: Error) -> Error {
     }
 }
 
+fn patience(info: &ConnectionInfo) -> Duration {
+    info.timeout.unwrap_or(CONNECT_TIME)
+}
+
 fn connect(info: &ConnectionInfo) -> Result<Transport> {
     let (host, port) = (info.address.as_ref().unwrap_or(&info.host), info.port);
-    let patience = info.timeout.unwrap_or(CONNECT_TIME);
+    let patience = patience(info);
     let connected = match host.starts_with('/') {
         true => Transport::connect_local(&format!("{host}/.s.PGSQL.{port}"), patience),
         false => Transport::connect((host, port), patience),
@@ -121,12 +129,16 @@ impl PostgresLink {
             transport: connect(info)?,
             info: info.clone(),
             incoming: Incoming::default(),
+            message_bytes_max: LOGIN_MESSAGE_BYTES_MAX,
             version: 0,
             key: (0, 0),
             is_busy: false,
         };
-        match link.log_in(info, replicates, info.timeout.unwrap_or(CONNECT_TIME), host) {
-            Ok(()) => Ok(link),
+        match link.log_in(info, replicates, patience(info), host) {
+            Ok(()) => {
+                link.message_bytes_max = MESSAGE_BYTES_MAX;
+                Ok(link)
+            }
             Err(error) if error.state() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE => {
                 Err(error.with_state(SqlState::CONNECTION_FAILURE))
             }
@@ -157,11 +169,19 @@ impl PostgresLink {
     #[inline]
     pub(super) fn buffered(&mut self) -> Result<Option<Received>> {
         let bytes = &mut self.incoming.bytes;
-        while let Some(header) = Header::parse(bytes).map_err(|_| unexpected())?
-            && let length = 1 + header.len() as usize
-            && bytes.len() >= length
-        {
+        while let Some(header) = Header::parse(bytes).map_err(|_| unexpected())? {
+            let length = 1 + header.len() as usize;
+            if length - HEADER_BYTES > self.message_bytes_max {
+                return Err(unexpected());
+            }
+            if bytes.len() < length {
+                break;
+            }
             let mut message = bytes.split_to(length);
+            if length > 8 * READ_BYTES {
+                // The rest would keep the large buffer alive.
+                *bytes = BytesMut::from(&bytes[..]);
+            }
             return Ok(Some(match header.tag() {
                 COPY_DATA_TAG => {
                     message.advance(HEADER_BYTES);
@@ -234,7 +254,8 @@ impl PostgresLink {
     /// Sends the command that begins a replication stream. The source notices by itself when such a connection ends.
     pub(super) fn start_stream(&mut self, command: &str, host: &dyn Host) -> Result<()> {
         self.start(command, host)?;
-        while !matches!(self.receive(None, host)?, Received::StreamBegins) {}
+        let limit = Some(patience(&self.info));
+        while !matches!(self.receive(limit, host)?, Received::StreamBegins) {}
         self.is_busy = false;
         Ok(())
     }

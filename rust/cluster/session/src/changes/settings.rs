@@ -5,14 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_engine::{
-    Attempt, LOG_ATTACHMENTS, LOG_ENTRIES, LOG_STATE, PurgeBefore, READ_ONLY, RETENTION, STARTED,
-    SchemaChange, Subject, Table, TableSpec, chunk_schema,
+    Attempt, LOG_ATTACHMENTS, LOG_ENTRIES, LOG_STATE, LockMode, LockWaitPolicy, PurgeBefore,
+    READ_ONLY, RETENTION, STARTED, SchemaChange, Subject, Table, TableSpec, chunk_schema,
 };
 use aurora_page::{DataType, Schema, Value};
 
 use crate::call::owner_calls;
 use crate::database::Database;
 use crate::error::{Error, Result};
+use crate::statement::long_values::LongValues;
 use crate::step::{Interruptible, Waiter};
 use crate::transaction::Transaction;
 
@@ -46,6 +47,13 @@ owner_calls! {
 fn state_spec() -> Result<TableSpec> {
     let schema = Schema::not_null(&[("name", DataType::Text), ("text", DataType::Text)], 1);
     Ok(TableSpec::new(schema.map_err(Error::internal)?))
+}
+
+/// The OID of the subscription that all the names belong to, if there is one.
+fn sole_subscription(names: &[String]) -> Option<&str> {
+    let mut oids = (names.iter()).map(|name| name.strip_prefix("subscription ")?.split(' ').next());
+    let first = oids.next()??;
+    oids.all(|oid| oid == Some(first)).then_some(first)
 }
 
 fn annotation(label: &str, text: Option<String>) -> SchemaChange {
@@ -109,8 +117,9 @@ impl Database {
             return Ok(ReplicationState::new());
         }
         let (view, _) = Transaction::view(self.clone(), waiter, None, None)?;
-        let table = view.step(waiter, |engine, txn| engine.table_in(txn, LOG_STATE))?;
-        let state = table.map(|table| view.read_state(waiter, &table));
+        let state = view
+            .state_table(waiter)?
+            .map(|table| view.read_state(waiter, &table));
         let mut state = state.transpose()?.unwrap_or_default();
         // After the rows: rows that a backtrack has brought back must not come with the identity from before it.
         let identity = self.call(waiter, ReplicationIdentity {})?;
@@ -128,7 +137,9 @@ impl Database {
         let waiter = Interruptible(interrupt);
         self.allow_format_8(waiter)?;
         let txn = self.begin_waiting(waiter)?;
-        txn.schema(waiter).ensure_table(LOG_STATE, &state_spec()?)?;
+        if txn.state_table(waiter)?.is_none() {
+            txn.schema(waiter).ensure_table(LOG_STATE, &state_spec()?)?;
+        }
         let is_expected = txn.update_state(expected, changes, interrupt)?;
         if is_expected {
             txn.commit(waiter)?;
@@ -138,6 +149,17 @@ impl Database {
 }
 
 impl Transaction {
+    fn state_table(&self, waiter: Interruptible<'_>) -> Result<Option<Arc<Table>>> {
+        self.step(waiter, |engine, txn| engine.table_in(txn, LOG_STATE))
+    }
+
+    fn existing_state_table(&self, waiter: Interruptible<'_>) -> Result<Arc<Table>> {
+        self.state_table(waiter)?
+            .ok_or_else(|| Error::UnknownTable {
+                table: LOG_STATE.into(),
+            })
+    }
+
     fn read_state(
         &self,
         waiter: Interruptible<'_>,
@@ -157,7 +179,7 @@ impl Transaction {
 
     /// As [`Database::update_replication_state`], as a part of this transaction. The state must exist.
     ///
-    /// The state stays locked until the transaction ends, so two appliers cannot both commit from one position.
+    /// The names stay locked until the transaction ends, so two appliers cannot both commit from one position.
     pub fn update_state(
         &self,
         expected: &StateChanges,
@@ -165,8 +187,8 @@ impl Transaction {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<bool> {
         let waiter = Interruptible(interrupt);
-        let editor = self.schema(waiter);
-        let state = self.read_state(waiter, &editor.existing(LOG_STATE)?)?;
+        let names = Vec::from_iter(expected.iter().chain(changes).map(|(name, _)| name.clone()));
+        let (editor, state) = (self.schema(waiter), self.lock_entries(&names, interrupt)?);
         if expected
             .iter()
             .any(|(name, text)| state.get(name) != text.as_ref())
@@ -181,7 +203,8 @@ impl Transaction {
                 editor.change(LOG_STATE, &annotation(READ_ONLY, text.clone()))?;
                 continue;
             }
-            let (table, name) = (editor.existing(LOG_STATE)?, Value::Text(name.clone()));
+            let table = self.existing_state_table(waiter)?;
+            let name = Value::Text(name.clone());
             let key = table.key(std::slice::from_ref(&name))?;
             self.step(waiter, |engine, txn| match text {
                 Some(text) => {
@@ -193,7 +216,42 @@ impl Transaction {
         Ok(true)
     }
 
-    /// Locks and reads the state of replication.
+    /// Locks and reads at least these names of the state, which must exist.
+    ///
+    /// Those of one subscription have a lock of their own, so that it holds up no other.
+    pub fn lock_entries(
+        &self,
+        names: &[String],
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<ReplicationState> {
+        let waiter = Interruptible(interrupt);
+        let Some(oid) = sole_subscription(names) else {
+            return self.read_state(waiter, &self.schema(waiter).existing(LOG_STATE)?);
+        };
+        self.schema(waiter).begin_changes()?;
+        let own = format!("{LOG_STATE}.{oid}");
+        self.step(waiter, |engine, txn| {
+            engine.lock_table(txn, &own, LockMode::Exclusive, LockWaitPolicy::Wait)?;
+            engine.lock_table(txn, LOG_STATE, LockMode::Write, LockWaitPolicy::Wait)?;
+            engine.move_snapshot(txn)
+        })?;
+        let (table, mut state) = (self.existing_state_table(waiter)?, ReplicationState::new());
+        for name in names {
+            let key = table.key(&[Value::Text(name.clone())])?;
+            let mut long = LongValues::default();
+            let row = self.later_step(waiter, |engine, txn| {
+                let row = engine.get(txn, &table, &key)?;
+                row.map(|row| long.row(engine, txn.snapshot(), &table, &row))
+                    .transpose()
+            })?;
+            if let Some(Value::Text(text)) = row.and_then(|mut row| row.pop()) {
+                state.insert(name.clone(), text);
+            }
+        }
+        Ok(state)
+    }
+
+    /// Locks and reads the whole state of replication.
     pub fn lock_state(&self, interrupt: &dyn Fn() -> bool) -> Result<ReplicationState> {
         let waiter = Interruptible(interrupt);
         let table = self.schema(waiter).lock(LOG_STATE)?;

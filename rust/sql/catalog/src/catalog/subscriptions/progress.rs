@@ -84,6 +84,16 @@ pub enum TableState {
 pub struct TableStates(pub BTreeMap<u64, TableState>);
 
 impl TableStates {
+    /// The position from which on the tables agree with each other. `None` while one waits for its copy.
+    pub fn consistent_from(&self) -> Option<u64> {
+        self.0
+            .values()
+            .try_fold(0_u64, |latest, state| match state {
+                TableState::Uncopied => None,
+                TableState::From(from) => Some(latest.max(*from)),
+            })
+    }
+
     pub fn text(&self) -> String {
         let items = self.0.iter().map(|(id, state)| match state {
             TableState::Uncopied => format!("{id}=i"),

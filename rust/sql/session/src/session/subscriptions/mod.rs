@@ -362,7 +362,7 @@ impl Subscriber {
 
     /// Commits with changes of the state of replication, if that is as `expected`. It returns once the commit is durable.
     ///
-    /// The state is locked only now, so that one subscription's large transaction holds up no other.
+    /// The state is locked only now, so that a large transaction does not hold up `ALTER SUBSCRIPTION`.
     pub fn commit(
         mut self,
         expected: &StateChanges,
@@ -388,7 +388,8 @@ impl Subscriber {
     }
 
     fn new_states(&self, waiter: Interruptible<'_>) -> Result<String> {
-        let (state, oid) = (&self.txn.lock_state(waiter.0).or_sql()?, self.object.oid);
+        let (oid, names) = (self.object.oid, [Entry::Tables.name(self.object.oid)]);
+        let state = &self.txn.lock_entries(&names, waiter.0).or_sql()?;
         let mut tables = Progress { state, oid }.tables();
         if self.is_mirror {
             let all = self.txn.schema(waiter).tables().or_sql()?;

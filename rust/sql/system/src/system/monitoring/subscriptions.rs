@@ -54,7 +54,9 @@ fn time(progress: Progress<'_>, entry: Entry) -> Option<Datum> {
 
 /// What it does, and why not.
 fn activity(progress: Progress<'_>) -> (&'static str, Option<&str>) {
-    let is_uncopied = |state: &TableState| *state == TableState::Uncopied;
+    // A table that was copied at a later position has rows that the others still lack.
+    let position = progress.lsn(Entry::Position).unwrap_or(0);
+    let is_copying = (progress.tables().consistent_from()).is_none_or(|from| from > position);
     let errors = [Entry::ApplyError, Entry::LinkError].map(|entry| progress.get(entry));
     match errors {
         _ if !progress.is_at_home() => (
@@ -64,7 +66,7 @@ fn activity(progress: Progress<'_>) -> (&'static str, Option<&str>) {
         [error, _] if !progress.is_enabled() => ("disabled", error),
         [Some(error), _] => ("stopped", Some(error)),
         [_, Some(error)] => ("disconnected", Some(error)),
-        _ if progress.tables().0.values().any(is_uncopied) => ("copying", None),
+        _ if is_copying => ("copying", None),
         _ => ("following", None),
     }
 }

@@ -85,7 +85,7 @@ impl Ddl<'_> {
                 comment: text.clone(),
                 ..Object::clone(&object)
             }),
-            _ => self.alter_subscription(statement, &object, body),
+            _ => self.alter_subscription(statement, object.oid),
         }
     }
 
@@ -301,21 +301,22 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    fn alter_subscription(
-        &self,
-        statement: &SubscriptionStatement,
-        object: &Arc<Object>,
-        body: &Subscription,
-    ) -> Result<()> {
+    fn alter_subscription(&self, statement: &SubscriptionStatement, oid: u32) -> Result<()> {
         use SubscriptionAction as Action;
-        if !body.password_required {
-            self.require_superuser("a subscription with password_required = false")?;
-        }
-        let (oid, txn) = (object.oid, self.txn);
+        let (txn, names) = (self.txn, Vec::from_iter(Entry::all_names(oid)));
         let mut state = self.replication_state()?;
         // The lock keeps a copy that ends now from being undone, and shows this transaction's earlier statements.
         state.retain(|name, _| !name.starts_with("subscription "));
-        state.extend(self.replicating(|interrupt| txn.lock_state(interrupt))?);
+        state.extend(self.replicating(|interrupt| txn.lock_entries(&names, interrupt))?);
+        // The lock's last holder may have changed the definition.
+        let objects = self.newest_objects()?;
+        let Some((object, body)) = objects.subscriptions().find(|of| of.0.oid == oid) else {
+            return Err(missing(ObjectKind::Subscription, &statement.name));
+        };
+        (self.authority()?).require_owner(&Guarded::Object(object.clone()))?;
+        if !body.password_required {
+            self.require_superuser("a subscription with password_required = false")?;
+        }
         let progress = Progress { state: &state, oid };
         let mut draft = Draft {
             name: object.name.name.clone(),
