@@ -5,6 +5,9 @@ import contextlib
 import pytest
 
 import aurora_engine as au
+from aurora_engine import _engine
+from aurora_engine.exceptions import ReplicationChanged
+from aurora_engine.replication import state
 from tests.logical.source import (
     POSTGRES_15,
     SETTINGS,
@@ -71,6 +74,19 @@ def test_each_replica_identity_finds_its_rows_and_keeps_large_values(source, db,
     if kind != "identity column":
         source.sql("UPDATE t SET id = -id WHERE id < 6")
     assert_equal(source, query_of(db), "t")
+
+
+def test_an_update_of_an_indexed_table_writes_each_value_that_differs(source, db):
+    create_both(source, db, "CREATE TABLE t (id int PRIMARY KEY, code int UNIQUE, f float8, n numeric, note text)")
+    source.sql("INSERT INTO t SELECT n, n, 0, 1.0, 'a' FROM generate_series(1, 5) n")
+    subscribe(source, db)
+    catch_up(source, query_of(db))
+    create_both(source, db, "ALTER TABLE t ADD later int DEFAULT 7")
+    for number, change in enumerate(("f = '-0'", "n = 1.00", "note = NULL, later = 8", "code = 9", "code = code"), 1):
+        source.sql(f"UPDATE t SET {change} WHERE id = {number}")
+    source.sql("UPDATE t SET note = 'b' WHERE id = 5; UPDATE t SET note = 'a' WHERE id = 5")
+    assert_equal(source, query_of(db), "t")
+    assert query_of(db)("SELECT id FROM t WHERE code = 9") == [(4,)]
 
 
 def test_of_equal_rows_only_one_is_changed(source, db):
@@ -275,6 +291,19 @@ def test_a_lost_slot_stops_it(source, db, is_replaced, cause):
     db.sql("ALTER SUBSCRIPTION s ENABLE")
     assert cause in stopped(query_of(db))
     assert texts(query_of(db), "t") == []
+
+
+def test_an_applier_that_starts_late_does_not_take_the_slot_of_a_disabled_subscription(source, db):
+    subscribe(source, db)
+    catch_up(source, query_of(db))
+    [(oid,)], earlier = query_of(db)("SELECT oid::int FROM pg_subscription"), dict(state.read(db))
+    db.sql("ALTER SUBSCRIPTION s DISABLE")
+    freed = "SELECT inactive_since FROM pg_replication_slots WHERE NOT active"
+    eventually(lambda: bool(source.sql(freed)), every_s=0.05)
+    before = source.sql(freed)
+    with pytest.raises(ReplicationChanged):
+        _engine.PostgresApplier(db, oid, earlier, None, None)
+    assert source.sql(freed) == before
 
 
 def test_a_value_that_cannot_be_stored_stops_the_copy(source, db):

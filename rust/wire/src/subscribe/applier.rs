@@ -4,19 +4,19 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_datum::custom::{lsn_text, parse_lsn};
-use aurora_datum::{EPOCH_US, Error, Result, SqlState};
+use aurora_datum::custom::lsn_text;
+use aurora_datum::{EPOCH_US, Error, Result};
 use aurora_runtime::wall_us;
 use aurora_session::{Interruptible, LogFault, ReplicationState, StateChanges};
-use aurora_sql::subscriptions::{Entry, Progress, Streaming, TableState, TableStates};
-use aurora_sql::{OrSql, SourceLink, SourceTable, SqlDatabase, Subscribed, Subscriber, Target};
+use aurora_sql::subscriptions::{Entry, Progress, TableState, TableStates};
+use aurora_sql::{OrSql, SourceTable, SqlDatabase, Subscribed, Subscriber, Target};
 use bytes::BufMut;
-use postgres_protocol::escape::escape_literal;
 use postgres_protocol::message::frontend::CopyData;
 use rustc_hash::FxHashMap;
 
 use super::link::{PostgresLink, Received};
 use super::messages::{Boundary, Change, Commit};
+use super::slot::{check_slot, start_command};
 use super::spool::Spool;
 use crate::binlog::input::{Input, malformed};
 use crate::upstream::{broken, silent};
@@ -24,6 +24,10 @@ use crate::upstream::{broken, silent};
 /// The source's transactions are joined up to this many bytes, and for this long. Their locks hold up other writers.
 const BATCH_BYTES: u64 = 2 << 20;
 const BATCH_TIME: Duration = Duration::from_millis(500);
+/// A source that sends a commit this long after it was made has a backlog. A gap in its stream is then waited out,
+/// because a commit here for every few transactions would cost more than they do.
+const BACKLOG_US: i64 = 100_000;
+const GAP_TIME: Duration = Duration::from_millis(2);
 /// How often the source hears from it, and how often it stores a position that only other tables have moved.
 const REPORT_PERIOD: Duration = Duration::from_secs(1);
 /// A silent source is asked for an answer, and then given up.
@@ -86,6 +90,8 @@ pub struct PostgresApplier {
     /// The transactions since the last commit, and the source's time of the last one.
     count: usize,
     time_us: Option<i64>,
+    /// The source's time of its last message.
+    sent_us: i64,
     changes: u32,
     /// Whether the stored state says that transactions are waiting.
     is_behind: bool,
@@ -94,88 +100,6 @@ pub struct PostgresApplier {
     heard_at: Instant,
     /// The source's OID of the table whose change is being applied, or has failed.
     table: Option<u32>,
-}
-
-fn lost(fault: String) -> Error {
-    let remedy =
-        "changes may be missing here, so empty the tables and create the subscription again";
-    Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, fault).with_hint(remedy)
-}
-
-/// Makes sure that the slot continues where this cluster is, and returns that position and the source's identifier.
-///
-/// Asked for a position that its slot has passed, a source leaves the commits in between out without a word.
-fn check_slot(
-    link: &mut PostgresLink,
-    slot: &str,
-    progress: Progress<'_>,
-    waiter: Interruptible<'_>,
-) -> Result<(u64, String)> {
-    let identified = link.query("IDENTIFY_SYSTEM", &waiter)?;
-    let Some([Some(system), _, Some(end), ..]) = identified.first().map(|row| &row[..]) else {
-        return Err(malformed("identification"));
-    };
-    if progress.get(Entry::System).is_some_and(|of| of != system) {
-        return Err(lost("the source is another cluster than before".to_owned()));
-    }
-    let text = format!(
-        "SELECT confirmed_flush_lsn, wal_status FROM pg_catalog.pg_replication_slots WHERE slot_name = {}",
-        escape_literal(slot)
-    );
-    let rows = link.query(&text, &waiter)?;
-    let confirmed = match rows.first().map(|row| &row[..]) {
-        Some([_, Some(status)]) if status == "lost" => {
-            return Err(lost(format!(
-                "the source has invalidated replication slot \"{slot}\""
-            )));
-        }
-        Some([Some(confirmed), _]) => parse_lsn(confirmed).ok_or_else(|| malformed("position"))?,
-        Some(_) => {
-            return Err(broken(format_args!(
-                "replication slot \"{slot}\" is not ready"
-            )));
-        }
-        None => {
-            return Err(lost(format!(
-                "replication slot \"{slot}\" does not exist at the source"
-            )));
-        }
-    };
-    let position = progress.lsn(Entry::Position).unwrap_or(confirmed);
-    if confirmed > position {
-        return Err(lost(format!(
-            "replication slot \"{slot}\" is at {}, beyond this cluster's position {}",
-            lsn_text(confirmed),
-            lsn_text(position)
-        )));
-    }
-    if parse_lsn(end).is_some_and(|end| end < position) {
-        let own = lsn_text(position);
-        return Err(lost(format!(
-            "the source's log ends at {end}, before this cluster's position {own}"
-        )));
-    }
-    Ok((position, system.clone()))
-}
-
-fn start_command(subscribed: &Subscribed, slot: &str, (position, version): (u64, u32)) -> String {
-    let definition = &subscribed.definition;
-    let names =
-        (definition.publications.iter()).map(|of| format!("\"{}\"", of.replace('"', "\"\"")));
-    // The grammar of replication has no escapes with a backslash.
-    let names = Vec::from_iter(names).join(",").replace('\'', "''");
-    let mut options = format!("proto_version '2', publication_names '{names}'");
-    if definition.streaming != Streaming::Off {
-        options.push_str(", streaming 'on'");
-    }
-    // Version 15 sends such transactions, and marks them.
-    if definition.skips_origins && version >= 16 {
-        options.push_str(", origin 'none'");
-    }
-    format!(
-        "START_REPLICATION SLOT \"{slot}\" LOGICAL {} ({options})",
-        lsn_text(position)
-    )
 }
 
 impl PostgresApplier {
@@ -235,6 +159,7 @@ impl PostgresApplier {
             batch: None,
             count: 0,
             time_us: None,
+            sent_us: 0,
             changes: 0,
             stored_at: now,
             reported_at: now,
@@ -302,7 +227,7 @@ impl PostgresApplier {
                 Some(batch) => {
                     self.count >= most
                         || self.within != Within::Nothing
-                        || !self.link.has_more()
+                        || !self.link.has_more() && !self.has_more_after_gap()
                         || batch.subscriber.bytes(waiter)? >= BATCH_BYTES
                         || batch.begun.elapsed() >= BATCH_TIME
                 }
@@ -328,6 +253,15 @@ impl PostgresApplier {
             self.commit(false, waiter)?;
         }
         Ok(None)
+    }
+
+    fn has_more_after_gap(&self) -> bool {
+        let age_us = self.time_us.map(|time| self.sent_us.saturating_sub(time));
+        age_us.is_some_and(|age| age > BACKLOG_US) && {
+            // Waiting on the socket would make the source wake this thread for each message.
+            std::thread::sleep(GAP_TIME);
+            self.link.has_more()
+        }
     }
 
     /// Waits a moment for more, and returns whether there was any.
@@ -404,6 +338,8 @@ impl PostgresApplier {
                 return Ok(*is_asked != 0);
             }
             [b'w', rest @ ..] if rest.len() > PREFIX_BYTES => {
+                let sent = Input(&rest[PREFIX_BYTES - 8..], "message").big_endian(8)?;
+                self.sent_us = sent.cast_signed().saturating_add(EPOCH_US);
                 (rest[PREFIX_BYTES], &rest[PREFIX_BYTES + 1..])
             }
             _ => return Err(malformed("message")),

@@ -29,6 +29,9 @@ impl Client for Feed<'_> {
             match next {
                 None => break,
                 Some(Received::Data(row)) => {
+                    if part.is_empty() {
+                        part.reserve(row.len() + link.buffered_bytes());
+                    }
                     part.extend_from_slice(&row);
                     count += 1;
                 }

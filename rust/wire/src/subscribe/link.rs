@@ -165,6 +165,11 @@ impl PostgresLink {
         !self.incoming.is_empty() || self.transport.has_more()
     }
 
+    /// The size of what was read and not handled yet.
+    pub(super) fn buffered_bytes(&self) -> usize {
+        self.incoming.bytes.len()
+    }
+
     /// The next message among those that have arrived whole, unless it is an error.
     #[inline]
     pub(super) fn buffered(&mut self) -> Result<Option<Received>> {

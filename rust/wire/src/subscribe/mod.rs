@@ -6,6 +6,7 @@
 //! | `login` | TLS and passwords |
 //! | `copy` | the first copy of a table |
 //! | `messages` | what `pgoutput` sends |
+//! | `slot` | checks the slot, and asks for its stream |
 //! | `spool` | keeps the transactions that arrive before their commit |
 //! | `applier` | applies whole transactions, and stores the position with them |
 
@@ -14,6 +15,7 @@ mod copy;
 mod link;
 mod login;
 mod messages;
+mod slot;
 mod spool;
 
 pub use applier::{PostgresApplier, Reach};

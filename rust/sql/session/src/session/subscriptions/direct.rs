@@ -1,7 +1,9 @@
 //! Changes rows in the engine, without a plan. Nearly all changes come this way.
 
+use std::sync::Arc;
+
 use aurora_datum::Result;
-use aurora_engine::{Attempt, LockWaitPolicy, Txn};
+use aurora_engine::{Attempt, LockMode, LockWaitPolicy, Table, Txn};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::{Engine, Interruptible, LongValues};
 use aurora_sql_catalog::error::OrSql;
@@ -14,6 +16,43 @@ use super::target::{Cell, Target};
 
 /// Each range of numbers waits for the disks, and nobody sees a gap among hidden ones.
 const HIDDEN_ROW_WEIGHT: u64 = 64;
+
+/// From this size on, a row's unchanged values cost more to write than to compare.
+const WIDE_ROW_BYTES: usize = 256;
+
+/// Updates a row, and returns whether it exists.
+///
+/// A source sends all values. Those that are unchanged would be logged again, and would have their indexes checked.
+fn update(
+    (engine, txn): (&Engine, &mut Txn),
+    (table, key): (&Arc<Table>, &[u8]),
+    values: &[(u16, Value)],
+) -> Attempt<bool> {
+    let bytes = values.iter().map(|(_, value)| value.heap_bytes());
+    if !values.is_empty() && table.indexes.is_empty() && bytes.sum::<usize>() < WIDE_ROW_BYTES {
+        return engine.update_row(txn, table, key, values.to_vec());
+    }
+    let how = (LockMode::Update, LockWaitPolicy::Wait);
+    let Some(row) = engine.get_locked(txn, table, key, how)? else {
+        return Ok(false);
+    };
+    let mut changes = Vec::new();
+    for (at, value) in values {
+        // The two zeros are equal, and yet differ.
+        let is_float = matches!(value, Value::Float32(_) | Value::Float64(_));
+        if is_float || row.value(usize::from(*at))? != value.as_ref() {
+            changes.push((*at, value.clone()));
+        }
+    }
+    if changes.is_empty() {
+        // The consumers of the change log still learn of the update.
+        changes.extend(values.first().cloned());
+    }
+    match changes.is_empty() {
+        true => Ok(true),
+        false => engine.update_row(txn, table, key, changes),
+    }
+}
 
 impl Subscriber {
     #[inline]
@@ -103,35 +142,30 @@ impl Subscriber {
         if target.identity.len() > key_columns.len() {
             self.confirm(target, &key, old, waiter)?;
         }
-        let was_there =
-            match new {
-                None => self.write((target, Event::Delete), waiter, |engine, txn| {
-                    engine.delete(txn, table, &key)
-                })?,
-                Some(new) => {
-                    let mut changes = Vec::with_capacity(new.len());
-                    for (number, cell) in new.iter().enumerate() {
-                        let stays = match (*cell, old[number]) {
-                            (Cell::Unchanged, _) => true,
-                            (Cell::Text(new), Cell::Text(old)) => {
-                                key_columns.contains(&number) && new == old
-                            }
-                            _ => false,
-                        };
-                        if !stays && target.is_written(number) {
-                            let position = target.positions[number] as u16;
-                            changes.push((position, self.value(target, number, *cell)?));
+        let was_there = match new {
+            None => self.write((target, Event::Delete), waiter, |engine, txn| {
+                engine.delete(txn, table, &key)
+            })?,
+            Some(new) => {
+                let mut changes = Vec::with_capacity(new.len());
+                for (number, cell) in new.iter().enumerate() {
+                    let stays = match (*cell, old[number]) {
+                        (Cell::Unchanged, _) => true,
+                        (Cell::Text(new), Cell::Text(old)) => {
+                            key_columns.contains(&number) && new == old
                         }
+                        _ => false,
+                    };
+                    if !stays && target.is_written(number) {
+                        let position = target.positions[number] as u16;
+                        changes.push((position, self.value(target, number, *cell)?));
                     }
-                    self.write((target, Event::Update), waiter, |engine, txn| match changes
-                        .is_empty()
-                    {
-                        true => (engine.get_for_update(txn, table, &key, LockWaitPolicy::Wait))
-                            .map(|row| row.is_some()),
-                        false => engine.update_row(txn, table, &key, changes.clone()),
-                    })?
                 }
-            };
+                self.write((target, Event::Update), waiter, |engine, txn| {
+                    update((engine, txn), (table, &key[..]), &changes)
+                })?
+            }
+        };
         match was_there {
             true => Ok(()),
             false => Err(target.diverged("lacks the row", old)),

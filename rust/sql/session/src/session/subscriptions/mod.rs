@@ -33,7 +33,9 @@ pub use target::{Cell, SourceTable, Target};
 
 use super::database::SqlDatabase;
 use super::outcome::Outcome;
+use super::planning::Command;
 use super::request::{Parameter, Request};
+use super::schema_change::change_schema;
 
 /// A subscription, as whoever follows it needs it.
 #[derive(Clone)]
@@ -285,6 +287,7 @@ impl Subscriber {
     }
 
     /// Adds the rows that a client has in the text form of `COPY` to a table. They are the source's at the position `at`.
+    /// After an error, the transaction must not commit.
     pub fn copy(
         &mut self,
         (name, columns): ([&str; 2], &[String]),
@@ -306,9 +309,13 @@ impl Subscriber {
             client: Some(client),
             ..Request::new(&text, &[], &waiter)
         };
-        let count = self.run(&settings, request)?.row_count().unwrap_or(0);
+        let Command::SchemaChange(tree) = self.database.command(request, &settings.path)? else {
+            unreachable!("the text is a COPY");
+        };
+        // As a statement on its own, it also loads a table of middling size in bulk.
+        let copied = change_schema(request, &tree, (&self.txn, true), &settings, &self.context)?;
         (self.states).push((table.table().stable_id().0, TableState::From(at)));
-        Ok(count)
+        Ok(copied.row_count().unwrap_or(0))
     }
 
     /// Lets `COPY` use the bulk loader for an empty table.
