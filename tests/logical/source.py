@@ -44,7 +44,7 @@ class Source:
         """Runs statements in one transaction, and returns the rows of the first."""
         with self.connect() as connection:
             cursor = connection.execute(text)
-            return cursor.fetchall() if cursor.description else []
+            return [] if cursor.description is None else cursor.fetchall()
 
     def slots(self) -> list[str]:
         return [

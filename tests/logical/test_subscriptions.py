@@ -282,7 +282,7 @@ def test_a_lost_slot_stops_it(source, db, is_replaced, cause):
     subscribe(source, db)
     catch_up(source, query_of(db))
     db.sql("ALTER SUBSCRIPTION s DISABLE")
-    eventually(lambda: not source.sql("SELECT FROM pg_replication_slots WHERE active"), every_s=0.05)
+    eventually(lambda: not source.sql("SELECT 1 FROM pg_replication_slots WHERE active"), every_s=0.05)
     source.sql(f"SELECT pg_drop_replication_slot('{source.name}')")
     source.sql("INSERT INTO t VALUES (1)")
     if is_replaced:
