@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
-from urllib.parse import urlsplit
+from urllib.parse import urldefrag, urlsplit
 
 import psycopg
 
@@ -87,6 +87,7 @@ def _serving_reference(app: Application) -> Iterator[str]:
 
 @contextlib.contextmanager
 def _serving(app: Application) -> Iterator[str]:
+    """The URL of MySQL's port has the number of PostgreSQL's as its fragment."""
     port = postgres.free_port()
     url = f"postgresql://{USER}:unused@127.0.0.1:{port}/aurora"
     mysql_port = postgres.free_port() if app.server == "mysql" else None
@@ -101,7 +102,7 @@ def _serving(app: Application) -> Iterator[str]:
                 raise RuntimeError(f"the server did not start:\n{Path(log.name).read_text()}")
             if app.needs_change_log:
                 subprocess.run([*PROGRAM, "change-log", f"{directory}/data", "--on"], stdout=log, check=True)
-            yield f"mysql://{USER}:unused@127.0.0.1:{mysql_port}/" if mysql_port else url
+            yield f"mysql://{USER}:unused@127.0.0.1:{mysql_port}/#{port}" if mysql_port else url
         finally:
             process.terminate()
             process.wait(PATIENCE_S)
@@ -140,7 +141,10 @@ def _run_scripts(app: Application, url: str, variables: dict[str, str]) -> Outco
         environment = {"HOME": str(home), "LANG": "C.UTF-8", "TZ": "UTC", "DO_NOT_TRACK": "1"}
         environment |= variables | app.environment
         if app.server == "mysql":
-            environment |= mysql.create_database(url, DATABASE, environment)
+            mysql_url, postgres_port = urldefrag(url)
+            environment |= mysql.create_database(mysql_url, DATABASE, environment)
+            if postgres_port:
+                environment["POSTGRES_URL"] = f"postgresql://{USER}@127.0.0.1:{postgres_port}/{DATABASE}"
         else:
             environment |= _create_database(url)
         if app.subscriber:

@@ -56,6 +56,25 @@ def test_rows_arrive_with_names_keys_and_both_images(logged):
     assert update.rows[0]["after_values"] == delete.rows[0]["values"] == row | {"m": "low"}
 
 
+def test_a_query_gives_a_numeric_the_scale_that_the_log_declares(logged):
+    logged.db.sql("create table t (id int primary key, n numeric, wide numeric(80, 40))")
+    logged.db.sql("insert into t values (1, -1.25, 0), (2, 100, 0.5), (3, round(0.5, 35), 1e-30)")
+    rows = [row["values"] for event in read_events(logged) for row in getattr(event, "rows", [])]
+    in_log = [value for row in rows for value in (row["n"], row["wide"])]
+    selected = [value for row in run(logged, "select n, wide from aurora.t order by id") for value in row]
+    assert selected == in_log == [Decimal(text) for text in ("-1.25", "0", "100", "0.5", "0.5", "1e-30")]
+    assert {n.as_tuple().exponent for n in selected + in_log} == {-30}
+
+
+def test_a_query_changes_no_numeric_and_a_dump_gets_its_own_scale(logged):
+    logged.db.sql("create table t (id int primary key, n numeric)")
+    logged.db.sql("insert into t values (1, 1.50), (2, 1e-31), (3, 'NaN')")
+    assert [str(n) for (n,) in run(logged, "select n from aurora.t where id > 1 order by id")] == ["1E-31", "NaN"]
+    exact_text = ("set character_set_results = binary", "set character_set_results = utf8mb4")
+    for settings in (("set information_schema_stats_expiry = 0",), exact_text):
+        assert [str(n) for (n,) in run(logged, *settings, "select n from aurora.t where id = 1")] == ["1.50"]
+
+
 def test_a_consumer_resumes_at_any_transaction_across_files_and_restarts(tmp_path):
     with au.open(tmp_path / "db") as db, serving(db) as server:
         db.enable_change_log()

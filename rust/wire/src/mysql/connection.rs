@@ -52,6 +52,7 @@ const PARAMETER: MySqlField = MySqlField {
     decimals: 0,
     is_unsigned: false,
     is_zero_filled: false,
+    fixed_scale: None,
     is_text: true,
     is_not_null: false,
 };
@@ -480,6 +481,7 @@ impl Connection<'_> {
             fields: columns.iter().map(OutputColumn::mysql_field).collect(),
             is_binary,
             charset: self.session.results_charset(),
+            keeps_scales: self.session.wants_own_scales(),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::io::Write;
 
-use aurora_datum::{Context, Datum, Error, Result, SqlState};
+use aurora_datum::{Context, Datum, Error, Numeric, Result, SqlState};
 use aurora_sql::{Charset, FieldType, MySqlField};
 use bytes::BufMut;
 use mysql_common::io::BufMutExt;
@@ -22,6 +22,8 @@ pub(super) struct RowFormat {
     pub fields: Vec<MySqlField>,
     pub is_binary: bool,
     pub charset: Option<Charset>,
+    /// Whether each `numeric` has the scale that it was stored with, and not that of its column.
+    pub keeps_scales: bool,
 }
 
 impl RowFormat {
@@ -88,8 +90,11 @@ impl RowFormat {
                 out.put_lenenc_str(value.to_fixed_text(field.decimals).as_bytes());
             }
             _ => {
-                let text = match value {
-                    Datum::Jsonb(json) => json.shown_by_mysql(),
+                let text = match (value, field.fixed_scale) {
+                    (Datum::Jsonb(json), _) => json.shown_by_mysql(),
+                    (Datum::Numeric(number), Some(scale)) if !self.keeps_scales => {
+                        with_scale(number, scale.into())
+                    }
                     _ => (value.to_mysql_text(field.decimals, context)).unwrap_or_default(),
                 };
                 out.put_lenenc_str(&encoded(&text, field.collation.charset(), self.charset));
@@ -133,6 +138,19 @@ impl RowFormat {
             _ => self.put_text(out, value, field, context),
         }
         Some(())
+    }
+}
+
+/// The text of a number with so many decimal places, as the binary log has it. It has more if fewer would change it.
+fn with_scale(number: &Numeric, scale: usize) -> String {
+    let text = number.to_string();
+    if !text.ends_with(|last: char| last.is_ascii_digit()) {
+        return text;
+    }
+    let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
+    match fraction.trim_end_matches('0') {
+        "" if scale == 0 => whole.to_owned(),
+        digits => format!("{whole}.{digits:0<scale$}"),
     }
 }
 

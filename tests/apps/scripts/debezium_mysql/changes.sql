@@ -1,3 +1,8 @@
+-- PostgreSQL: INSERT INTO measures (id) VALUES (7);
+-- PostgreSQL: UPDATE measures SET n = n * 1.5 WHERE id IN (1, 6);
+-- PostgreSQL: DELETE FROM measures WHERE id = 4.5;
+-- PostgreSQL: ALTER TABLE measures ADD COLUMN later numeric;
+-- PostgreSQL: INSERT INTO measures VALUES (8, 0, 2.125);
 INSERT INTO items (name, weight, mood) VALUES ('ink', 1234567890, 'glad'), ('paper', NULL, NULL);
 UPDATE items SET price = price * 2, size = 'm' WHERE id = 1;
 UPDATE notes SET body = 'second';

@@ -120,6 +120,8 @@ pub struct MySqlField {
     pub is_unsigned: bool,
     /// Whether its text is filled up to `length` with zeros, as that of a `YEAR` column is.
     pub is_zero_filled: bool,
+    /// For a `numeric` column of another interface: the scale of its nearest type. Its values may have others.
+    pub fixed_scale: Option<u8>,
     /// Whether it has a character set other than `binary`.
     pub is_text: bool,
     /// The collation of its text.
@@ -249,6 +251,8 @@ impl OutputColumn {
             is_unsigned: shape.is_unsigned,
             is_zero_filled: (ty == FieldType::Year || shape.zero_fill > 0)
                 && shape.firmness == Firmness::Column,
+            fixed_scale: (self.origin.as_ref())
+                .and_then(|of| Some(of.declared?.nearest?.digits?.1)),
             is_text,
             // The catalog may have characters that its character set lacks.
             collation: if shape.text_collation == Collation::CATALOG || !is_string {

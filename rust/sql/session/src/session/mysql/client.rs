@@ -195,4 +195,9 @@ impl Session {
     pub fn wants_exact_copy(&self) -> bool {
         self.settings.mysql.wants_exact_copy
     }
+
+    /// Whether it may be copying columns with their own types, so that a restore would keep the scale of each `numeric`.
+    pub fn wants_own_scales(&self) -> bool {
+        self.wants_exact_copy() || self.settings.mysql.has_wanted_exact_text
+    }
 }

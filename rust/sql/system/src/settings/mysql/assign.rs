@@ -150,6 +150,8 @@ impl Settings {
             "character_set_results" => {
                 self.mysql.results_charset =
                     (!text.is_empty()).then(|| charset(&text)).transpose()?;
+                self.mysql.has_wanted_exact_text |=
+                    self.mysql.results_charset == Some(Charset::Binary);
                 text = self
                     .mysql
                     .results_charset

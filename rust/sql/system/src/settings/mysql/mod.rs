@@ -54,6 +54,8 @@ pub struct MySqlSettings {
     pub client_charset: Charset,
     /// `None` if each column is sent in its own character set.
     pub results_charset: Option<Charset>,
+    /// Whether that has been `binary`. A dump asks for it only while it reads a definition.
+    pub has_wanted_exact_text: bool,
     /// The time limit of a statement that only reads.
     pub query_timeout: Option<Duration>,
     /// `lock_wait_timeout`, the limit of a wait for a table.
@@ -96,6 +98,7 @@ impl Default for MySqlSettings {
             requires_primary_key: false,
             client_charset: Charset::Utf8mb4,
             results_charset: Some(Charset::Utf8mb4),
+            has_wanted_exact_text: false,
             query_timeout: None,
             table_lock_timeout: Duration::from_secs(365 * 24 * 3600),
             select_limit: None,

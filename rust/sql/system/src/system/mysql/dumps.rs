@@ -7,6 +7,7 @@
 //! |---|---|
 //! | set `information_schema_stats_expiry` to 0, for an exact catalog | the accounts, and in `SHOW TABLES` the omitted objects |
 //! | set `character_set_results` to `binary`, for the exact text | each column's SQL type in a comment, and an error instead of any other nearest definition |
+//! | done either | each `numeric` with the scale that it was stored with |
 //! | set `aurora_replica_seed` | the tables as that log defines them, each with a statement that fails here if it differs |
 //!
 //! The list cannot fail by itself, because a client may take a failed list for an empty one.
