@@ -88,6 +88,7 @@ mod time;
 mod types;
 mod value;
 
+pub use builtins::datetime::with_session_zone;
 pub use builtins::hashes::partition_hash;
 pub use builtins::json_search::{JsonMode, JsonOutcome};
 pub use builtins::mysql::{mysql_function, mysql_functions};

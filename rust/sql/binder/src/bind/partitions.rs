@@ -41,6 +41,7 @@ pub fn bind_partition_key(
 ) -> Result<Vec<PartitionKeyPart>> {
     let mut path = SearchPath::clone(names.path);
     (path.dialect, path.styles) = (Dialect::Postgres, Styles::default());
+    path.zone = aurora_datum::Zone::utc();
     path.database = aurora_sql_catalog::FullName::of_stored(table.name()).database;
     let settings = Arc::new(Settings {
         path: Arc::new(path),

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Error, NAME_BYTES_MAX, Result, SqlMode, Styles};
+use aurora_datum::{Error, NAME_BYTES_MAX, Result, SqlMode, Styles, Zone};
 use aurora_engine::{QUALIFIED_PREFIX, TEMPORARY_PREFIX};
 use aurora_sql_syntax::error::syntax_error;
 use aurora_sql_syntax::{Dialect, split_names};
@@ -174,6 +174,8 @@ pub struct SearchPath {
     pub variable_collations: Vec<(String, Collation)>,
     /// The styles in which literals are read.
     pub styles: Styles,
+    /// The session's time zone, which gives abbreviations their meaning.
+    pub zone: Zone,
     /// It changes no meaning, but plans are cached by their path.
     pub access_paths: AccessPaths,
     /// The current user. It is what `$user` stands for, and the search skips the schemas that it may not use.
@@ -215,6 +217,7 @@ impl Default for SearchPath {
             collation: Collation::DEFAULT,
             variable_collations: Vec::new(),
             styles: Styles::default(),
+            zone: Zone::utc(),
             access_paths: AccessPaths::On,
             user: User::default(),
             database: DEFAULT_DATABASE.to_owned(),

@@ -1,10 +1,11 @@
 //! Operators and functions on dates, times, timestamps and intervals.
 
+use std::sync::LazyLock;
 use std::time::UNIX_EPOCH;
 
 use crate::error::{Error, Result, SqlState};
 use crate::float;
-use crate::function::{Declaration, scalar};
+use crate::function::{Declaration, Function, scalar};
 use crate::numeric::Numeric;
 use crate::template::time_output;
 use crate::time::arithmetic::{
@@ -119,7 +120,8 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             truncate(
                 a[0].str(),
                 a[1].micros(),
-                &a.get(2).map_or_else(|| Ok(c.zone.clone()), zone)?,
+                &a.get(2)
+                    .map_or_else(|| Ok(c.zone.clone()), |name| zone(c, name))?,
                 Type::TimestampTz,
             )
             .map(TimestampTz)
@@ -150,15 +152,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     scalar(
         "timezone(T, timestamptz) timestamp for text interval",
-        |_, a| UTC.same_clock(&zone(&a[0])?, a[1].micros()).map(Timestamp),
+        clock_in_zone,
     ),
     scalar(
         "timezone(T, timestamp) timestamptz for text interval",
-        |_, a| {
-            zone(&a[0])?
-                .same_clock(&UTC, a[1].micros())
-                .map(TimestampTz)
-        },
+        instant_in_zone,
     ),
     scalar("timezone(timestamptz) timestamp stable", |c, a| {
         UTC.same_clock(&c.zone, a[0].micros()).map(Timestamp)
@@ -172,7 +170,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     ),
     scalar(
         "date_add(timestamptz, interval, text) timestamptz",
-        |_, a| plus_interval(&in_zone(&a[2])?, a),
+        add_in_zone,
     ),
     scalar(
         "date_subtract(timestamptz, interval) timestamptz stable",
@@ -180,7 +178,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     ),
     scalar(
         "date_subtract(timestamptz, interval, text) timestamptz",
-        |_, a| subtract(&in_zone(&a[2])?, a),
+        subtract_in_zone,
     ),
     scalar("isfinite(date) bool", |_, a| {
         Ok(Datum::Bool(is_finite_date(a[0].date())))
@@ -276,9 +274,9 @@ fn subtract(context: &Context, a: &[Datum]) -> Result<Datum> {
 }
 
 /// The zone that a name or an offset stands for.
-pub(crate) fn zone(value: &Datum) -> Result<Zone> {
+pub(crate) fn zone(context: &Context, value: &Datum) -> Result<Zone> {
     let Datum::Interval(offset) = value else {
-        return Zone::lookup(value.str());
+        return context.zone.meaning_of(value.str());
     };
     let zone =
         Zone::fixed(offset.micros / SECOND_US).filter(|_| offset.months == 0 && offset.days == 0);
@@ -290,11 +288,47 @@ pub(crate) fn zone(value: &Datum) -> Result<Zone> {
 }
 
 /// A context for arithmetic in the zone with this name.
-pub(super) fn in_zone(name: &Datum) -> Result<Context> {
+pub(super) fn in_zone(context: &Context, name: &Datum) -> Result<Context> {
     Ok(Context {
-        zone: zone(name)?,
+        zone: zone(context, name)?,
         ..Context::default()
     })
+}
+
+fn clock_in_zone(context: &Context, a: &[Datum]) -> Result<Datum> {
+    UTC.same_clock(&zone(context, &a[0])?, a[1].micros())
+        .map(Timestamp)
+}
+
+fn instant_in_zone(context: &Context, a: &[Datum]) -> Result<Datum> {
+    zone(context, &a[0])?
+        .same_clock(&UTC, a[1].micros())
+        .map(TimestampTz)
+}
+
+fn add_in_zone(context: &Context, a: &[Datum]) -> Result<Datum> {
+    plus_interval(&in_zone(context, &a[2])?, a)
+}
+
+fn subtract_in_zone(context: &Context, a: &[Datum]) -> Result<Datum> {
+    subtract(&in_zone(context, &a[2])?, a)
+}
+
+/// For an immutable function that takes the name of a zone: the position of that name, and the same function as a stable one.
+///
+/// As in PostgreSQL, such a function is immutable although the session's zone may [redefine](Zone::redefines) the name.
+pub fn with_session_zone(function: &Function) -> Option<(usize, &'static Function)> {
+    #[rustfmt::skip]
+    static STABLE: LazyLock<Vec<Function>> = LazyLock::new(|| Function::scalars(&[
+        ("timezone(text, timestamptz) timestamp stable", clock_in_zone),
+        ("timezone(text, timestamp) timestamptz stable", instant_in_zone),
+        ("date_add(timestamptz, interval, text) timestamptz stable", add_in_zone),
+        ("date_subtract(timestamptz, interval, text) timestamptz stable", subtract_in_zone),
+    ]));
+    let stable = STABLE
+        .iter()
+        .find(|of| of.name == function.name && of.parameters == function.parameters)?;
+    Some((if stable.name == "timezone" { 0 } else { 2 }, stable))
 }
 
 fn field(context: &Context, name: &str, value: &Datum) -> Result<Option<Numeric>> {

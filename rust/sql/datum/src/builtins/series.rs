@@ -45,7 +45,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     ),
     set(
         "generate_series(timestamptz, timestamptz, interval, text) timestamptz",
-        |_, a| timestamps(&datetime::in_zone(&a[3])?, a),
+        |c, a| timestamps(&datetime::in_zone(c, &a[3])?, a),
     ),
 ];
 

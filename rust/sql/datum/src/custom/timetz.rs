@@ -191,5 +191,5 @@ fn of_instant(context: &Context, instant: i64) -> Result<Datum> {
 }
 
 fn at_time_zone(context: &Context, a: &[Datum]) -> Result<Datum> {
-    get(&a[1]).at_offset(zone(&a[0])?.offset_at(context.transaction_us))
+    get(&a[1]).at_offset(zone(context, &a[0])?.offset_at(context.transaction_us))
 }

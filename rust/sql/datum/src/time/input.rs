@@ -550,6 +550,6 @@ pub(crate) fn zone(session: &Zone, text: &str) -> Result<Zone> {
     match text.bytes().next() {
         Some(b'+' | b'-') => offset_zone(text).map_err(|_| invalid()),
         Some(b'0'..=b'9') => Err(invalid()),
-        _ => (session.own_abbreviation(text)).map_or_else(|| Zone::lookup(text), Ok),
+        _ => session.meaning_of(text),
     }
 }

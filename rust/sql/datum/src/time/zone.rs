@@ -1,5 +1,6 @@
 //! Time zones. Offsets are seconds east of UTC.
 
+use std::hash::{Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
@@ -18,6 +19,21 @@ use crate::style::IntervalStyle;
 /// A time zone. It is cheap to clone, and UTC by default.
 #[derive(Clone, Debug, Default)]
 pub struct Zone(Option<Arc<Named>>);
+
+/// The name of a session's zone tells its rules.
+impl PartialEq for Zone {
+    fn eq(&self, other: &Zone) -> bool {
+        self.name() == other.name()
+    }
+}
+
+impl Eq for Zone {}
+
+impl Hash for Zone {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.name().hash(state);
+    }
+}
 
 #[derive(Debug)]
 struct Named {
@@ -158,7 +174,38 @@ impl Zone {
         ))
     }
 
-    /// The zone of an abbreviation, an IANA name or a POSIX rule, as `AT TIME ZONE` takes them.
+    /// What a name stands for in a session that has this zone, as after `AT TIME ZONE`.
+    pub(crate) fn meaning_of(&self, name: &str) -> Result<Zone> {
+        self.own_abbreviation(name)
+            .map_or_else(|| Zone::lookup(name), Ok)
+    }
+
+    /// Whether a name stands for something else in a session that has this zone than in one that has UTC.
+    pub fn redefines(&self, name: &str) -> bool {
+        self.own_abbreviation(name)
+            .is_some_and(|own| !Zone::lookup(name).is_ok_and(|usual| usual.has_rules_of(&own)))
+    }
+
+    /// Whether it redefines any name that also has a usual meaning.
+    pub fn redefines_any(&self) -> bool {
+        let is_ambiguous = |name: &str| Zone::lookup(name).is_ok() && self.redefines(name);
+        match self.rules() {
+            Some(Rules::Fixed { abbreviation, .. }) => is_ambiguous(abbreviation),
+            _ => self.abbreviations().iter().any(|of| is_ambiguous(&of.0)),
+        }
+    }
+
+    fn has_rules_of(&self, other: &Zone) -> bool {
+        match (self.rules(), other.rules()) {
+            (Some(Rules::Abbreviated(own)), Some(Rules::Abbreviated(other))) => own == other,
+            (None | Some(Rules::Fixed { .. }), None | Some(Rules::Fixed { .. })) => {
+                self.offset_at(0) == other.offset_at(0)
+            }
+            _ => false,
+        }
+    }
+
+    /// The zone of an abbreviation in its usual meaning, of an IANA name or of a POSIX rule.
     pub(crate) fn lookup(name: &str) -> Result<Zone> {
         // PostgreSQL reads no more of a name either.
         let name = truncated(name, 255);
@@ -173,21 +220,25 @@ impl Zone {
 
     /// What an abbreviation means in this zone, if it has ever used it. In a session's input, that comes before the usual meaning.
     pub(crate) fn own_abbreviation(&self, name: &str) -> Option<Zone> {
-        let named = self.0.as_ref()?;
-        match &named.rules {
+        match self.rules()? {
             Rules::Fixed {
                 offset,
                 abbreviation,
             } if abbreviation.eq_ignore_ascii_case(name) => Zone::fixed(*offset),
-            Rules::Changing(zone) => {
-                let mut all = named
-                    .abbreviations
-                    .get_or_init(|| abbreviations_of(zone))
-                    .iter();
-                all.find(|of| of.0.eq_ignore_ascii_case(name))
-                    .map(|of| of.1.clone())
-            }
-            _ => None,
+            _ => (self.abbreviations().iter())
+                .find(|of| of.0.eq_ignore_ascii_case(name))
+                .map(|of| of.1.clone()),
+        }
+    }
+
+    fn abbreviations(&self) -> &[(String, Zone)] {
+        match self.0.as_deref() {
+            Some(Named {
+                rules: Rules::Changing(zone),
+                abbreviations,
+                ..
+            }) => abbreviations.get_or_init(|| abbreviations_of(zone)),
+            _ => &[],
         }
     }
 

@@ -147,6 +147,9 @@ impl Settings {
         if self.path.styles != self.styles.for_input() {
             Arc::make_mut(&mut self.path).styles = self.styles.for_input();
         }
+        if self.path.zone != self.zone {
+            Arc::make_mut(&mut self.path).zone = self.zone.clone();
+        }
         Ok(())
     }
 

@@ -1,8 +1,11 @@
-//! Literals whose meaning depends on `DateStyle` or `IntervalStyle`, such as `'01/02/2024'`.
+//! Literals whose meaning depends on `DateStyle`, `IntervalStyle` or `TimeZone`, such as `'01/02/2024'` or `'CST'`.
 //!
 //! A statement is read in its session's styles. A stored text is read in the default styles, in which it was written.
 
-use aurora_datum::{Context, Datum, Result, Styles, Type};
+use aurora_datum::{
+    Context, Datum, Error, Function, Result, Styles, Type, Zone, with_session_zone,
+};
+use aurora_sql_plan::{Expr, ExprKind};
 
 use crate::bind::Binder;
 use crate::bind::scope::Clause;
@@ -32,7 +35,39 @@ impl Binder<'_> {
         let names = self.names.filter(|_| !self.is_in_stored_text());
         read(&Context {
             styles: names.map_or_else(Styles::default, |names| names.path.styles),
+            zone: names.map_or_else(Zone::utc, |names| names.path.zone.clone()),
             ..Context::default()
         })
+    }
+
+    /// The function for a call. If an argument may name a zone that the session redefines, it is a stable one, so that
+    /// nothing computes it without the session, or reads its result from an index.
+    pub(crate) fn for_zone_name(
+        &self,
+        function: &'static Function,
+        arguments: &[Expr],
+    ) -> Result<&'static Function> {
+        let (Some(names), Some((position, stable))) = (
+            self.names.or(self.routines.names),
+            with_session_zone(function),
+        ) else {
+            return Ok(function);
+        };
+        let zone = &names.path.zone;
+        let is_stored = self.is_for_table() && self.level.clause != Clause::Default;
+        match &arguments[position].kind {
+            ExprKind::Constant(Datum::Text(name)) if zone.redefines(name) && is_stored => {
+                let what = format!(
+                    "storing \"{name}\", which has a meaning of its own in time zone {}, in a definition",
+                    zone.name()
+                );
+                Err(Error::unsupported(what)
+                    .with_hint("name the zone in full, or set the time zone to UTC"))
+            }
+            ExprKind::Constant(Datum::Text(name)) if zone.redefines(name) => Ok(stable),
+            ExprKind::Constant(_) => Ok(function),
+            _ if !is_stored && zone.redefines_any() => Ok(stable),
+            _ => Ok(function),
+        }
     }
 }

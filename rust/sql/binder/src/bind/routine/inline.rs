@@ -49,7 +49,7 @@ impl Binder<'_> {
     pub(super) fn inlined(&mut self, Instance { call, arguments }: &Instance) -> Option<Expr> {
         let routine = call.routine();
         // An index must see the declared volatility.
-        let is_for_table = self.routines.is_for_table || !self.is_statement;
+        let is_for_table = self.is_for_table();
         let may_inline = routine.language == Language::Sql
             && !(routine.is_security_definer || self.keeps_text || self.overloads.is_some())
             && routine.settings.is_empty()

@@ -253,16 +253,18 @@ impl<'a> Binder<'a> {
         call
     }
 
+    /// Whether a table may store the expression that is being bound.
+    pub(in crate::bind) fn is_for_table(&self) -> bool {
+        self.routines.is_for_table || !self.is_statement
+    }
+
     /// A call that runs the routine's body.
     fn real_call(&mut self, mut instance: Instance) -> Expr {
         if instance.call.routine().code.is_some() {
             self.routines.calls_host = true;
             return call_expr(instance.call, instance.arguments);
         }
-        let (call, is_stored) = (
-            &mut instance.call,
-            self.routines.is_for_table || !self.is_statement,
-        );
+        let (call, is_stored) = (&mut instance.call, self.is_for_table());
         let may_match_index = call.routine().volatility == Volatility::Immutable
             && !self.tables.is_empty()
             || self.routines.depth > 0;
@@ -326,7 +328,7 @@ impl<'a> Binder<'a> {
         let mut inner = Binder::new("", self.routines.names);
         (inner.is_statement, inner.keeps_text) = (true, self.keeps_text);
         inner.dialect = aurora_sql_syntax::Dialect::Postgres;
-        inner.routines.is_for_table = self.routines.is_for_table || !self.is_statement;
+        inner.routines.is_for_table = self.is_for_table();
         inner.routines.depth = self.routines.depth + 1;
         inner.routines.expansions = self.routines.expansions + 1;
         inner.slot_names = std::mem::take(&mut self.slot_names);

@@ -97,6 +97,7 @@ pub fn with_present_names(
 ) -> Result<String> {
     let path = SearchPath {
         dialect: Dialect::Postgres,
+        zone: aurora_datum::Zone::utc(),
         ..SearchPath::clone(&directory.settings.path)
     };
     let names = Namespace::new(catalog, &path)?;

@@ -138,6 +138,7 @@ impl Settings {
                 collation: Collation::DEFAULT,
                 variable_collations: Vec::new(),
                 styles: self.path.styles,
+                zone: self.path.zone.clone(),
                 access_paths: self.path.access_paths,
                 user: self.path.user.clone(),
                 database: database.to_owned(),

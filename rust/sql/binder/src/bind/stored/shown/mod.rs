@@ -78,6 +78,7 @@ pub fn shown(
     let path = SearchPath {
         dialect: Dialect::Postgres,
         styles: Styles::default(),
+        zone: aurora_datum::Zone::utc(),
         ..SearchPath::clone(&directory.settings.path)
     };
     let names = Namespace::new(catalog, &path).ok()?;
