@@ -6,9 +6,11 @@
 //! Nothing links the indexes and constraints of a partition to those of its parent. They belong together if they have the
 //! same definition.
 
-use aurora_engine::{IndexSource, Subject, Table};
+use aurora_datum::Result;
+use aurora_engine::{IndexSource, ReferenceAction, Subject, Table};
 use aurora_sql_syntax::tables::{PartitionBound, Strategy};
 
+use super::column::SqlColumn;
 use super::members::{
     has_key, included_columns, is_unique_constraint, key_name, note, position_of_id, primary_index,
     primary_key, visible_indexes,
@@ -233,4 +235,21 @@ pub fn counterpart(table: &Table, name: &str, other: &Table) -> Option<Member> {
         .iter()
         .find(|of| of.name == name)?
         .counterpart_in(other)
+}
+
+/// A column that a foreign key of a table sets to its default, and that has another default in one of its partitions.
+///
+/// PostgreSQL takes the default of the table that has declared the key, and the engine that of the row's partition.
+pub fn column_with_other_default(parent: &Table, partition: &Table) -> Result<Option<String>> {
+    let setting = (parent.references.iter())
+        .filter(|of| [of.def.on_delete, of.def.on_update].contains(&ReferenceAction::SetDefault));
+    for position in setting.flat_map(|key| key.columns.iter()) {
+        let inherited = SqlColumn::of(parent, usize::from(*position))?;
+        if let Some(own) = partition.schema.column_index(&inherited.name)
+            && SqlColumn::of(partition, own)?.default != inherited.default
+        {
+            return Ok(Some(inherited.name));
+        }
+    }
+    Ok(None)
 }

@@ -419,6 +419,11 @@ impl Alteration<'_> {
     /// Looks after what depends on a column, and then alters it.
     pub fn act_on_column(&mut self, name: &ast::Ident, op: &AlterColumnOperation) -> Result<()> {
         let position = self.position_of(name)?;
+        if matches!(op, AlterColumnOperation::SetDefault { .. })
+            && self.ddl.give_up_identity(&self.table, position)?
+        {
+            self.reload()?;
+        }
         let is_identity = self.is_identity(position);
         match op {
             AlterColumnOperation::AddGenerated {

@@ -6,11 +6,12 @@
 
 use std::fmt::Display;
 
-use aurora_datum::{Error, Result};
+use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Subject, Table};
 use aurora_sql_catalog::mysql::notes::{self, CheckNote, ReferenceNote, TableNote};
 use aurora_sql_catalog::mysql::partitions::Partitioning;
 use aurora_sql_catalog::mysql::{IntSize, MySqlType, undescribed};
+use aurora_sql_catalog::partitions::column_with_other_default;
 use aurora_sql_catalog::{FullName, Object, SqlColumn, Trigger};
 
 use super::Directory;
@@ -59,6 +60,16 @@ pub fn check_table_for_dump(
     let Some((relation, table)) = directory.table(stored) else {
         return Ok(());
     };
+    // Release 0.3 has allowed it.
+    if let Some(parent) = directory.inventory.parent_table(table)
+        && let Some(column) = column_with_other_default(parent, table)?
+    {
+        let message = format!(
+            "partition {}.{} cannot be dumped, because a foreign key with SET DEFAULT would not restore while its column \"{column}\" has another default than in the parent; give it the parent's, or copy the cluster with a backup",
+            relation.name.schema, relation.name.name
+        );
+        return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
     match table_lack(table)?.or_else(|| expression_lack(&directory, relation, table)) {
         Some(lack) => Err(refusal("table", &relation.name, lack)),
         None => Ok(()),

@@ -15,7 +15,7 @@ use aurora_sql_catalog::{
 use aurora_sql_syntax::error::fail;
 use aurora_sql_syntax::tables::{AlterTable, Element, PartitionBound, TableAction};
 use aurora_sql_syntax::{ObjectKind, name_of};
-use aurora_sql_system::about_table;
+use aurora_sql_system::{about_table, wants_complete_copy};
 use sqlparser::ast::{self, ColumnOption};
 
 use super::defaults::check_no_identity;
@@ -174,7 +174,10 @@ impl Ddl<'_> {
                 "a partition and its table must both be temporary, or both be permanent",
             );
         }
-        check_no_identity(&table)?;
+        // Release 0.3 and PostgreSQL before 17 let a partition have an identity of its own, so their dumps may have one.
+        if !wants_complete_copy(self.settings) {
+            check_no_identity(&table)?;
+        }
         check_columns(parent, &table)?;
         check_checks(parent.table(), table.table())?;
         self.allow_format_13()?;

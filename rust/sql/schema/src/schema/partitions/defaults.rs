@@ -1,9 +1,11 @@
 //! The defaults that a partition shares with its table: those of identity columns, and those that a foreign key sets.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{ReferenceAction, Table};
+use aurora_engine::Table;
+use aurora_sql_catalog::partitions::{column_with_other_default, parent_id};
 use aurora_sql_catalog::{ColumnDefault, Serial, SqlColumn, SqlTable, note, visible_column};
 use aurora_sql_syntax::error::fail;
+use aurora_sql_system::wants_complete_copy;
 
 use crate::schema::Ddl;
 use crate::schema::objects::generated_note;
@@ -51,13 +53,37 @@ impl Ddl<'_> {
         Ok(())
     }
 
+    fn is_restoring_partition(&self, table: &SqlTable) -> bool {
+        wants_complete_copy(self.settings) && parent_id(table.table()).is_some()
+    }
+
+    /// In a restore, takes away an identity that a partition has from its parent, and says whether it did. A dump sets
+    /// some of a partition's defaults after it has attached the partition.
+    pub(in crate::schema) fn give_up_identity(
+        &self,
+        table: &SqlTable,
+        position: usize,
+    ) -> Result<bool> {
+        let column = &table.columns[position];
+        if !self.is_restoring_partition(table)
+            || column.generated.is_none()
+            || self.owns_identity(table.table(), &column.name)?
+        {
+            return Ok(false);
+        }
+        self.annotate_column(table.table(), position, note::GENERATED, None)?;
+        Ok(true)
+    }
+
     /// Gives a table the identity columns of its parent, with the same sequences, and takes away those that it had from one.
     pub(super) fn follow_identities(&self, parent: Option<&SqlTable>, name: &str) -> Result<()> {
         let table = self.table(name)?;
         for (position, own) in table.columns.iter().enumerate() {
             let always = parent.and_then(|of| column(of, &own.name)?.generated);
-            // Release 0.3 let a partition have an identity of its own.
+            // Release 0.3 let a partition have an identity or a default of its own, which a restore keeps.
+            let has_default = own.generated.is_none() && own.default != ColumnDefault::None;
             if own.hidden
+                || has_default && self.is_restoring_partition(&table)
                 || always == own.generated
                 || self.owns_identity(table.table(), &own.name)?
             {
@@ -76,25 +102,16 @@ impl Ddl<'_> {
         self.pass_down_identities(table.table())
     }
 
-    /// For SET DEFAULT, PostgreSQL takes the defaults of the table that has declared the key, and the engine those of the
-    /// row's partition. So they must be the same.
+    /// Refuses what [`column_with_other_default`] finds.
     pub(super) fn check_defaults_of_keys(&self, parent: &str, partition: &str) -> Result<()> {
         let (parent, table) = (self.table(parent)?, self.table(partition)?);
-        let keys = parent.table().references.iter();
-        let setting = keys.filter(|of| {
-            [of.def.on_delete, of.def.on_update].contains(&ReferenceAction::SetDefault)
-        });
-        for position in setting.flat_map(|key| key.columns.iter()) {
-            let inherited = &parent.columns[usize::from(*position)];
-            if column(&table, &inherited.name).is_some_and(|own| own.default != inherited.default) {
-                let what = format!(
-                    "a foreign key with SET DEFAULT while column \"{}\" has another default in partition \"{}\"",
-                    inherited.name,
-                    table.short_name()
-                );
-                return Err(Error::unsupported(what).with_hint("give it the default of the parent"));
-            }
-        }
-        Ok(())
+        let Some(column) = column_with_other_default(parent.table(), table.table())? else {
+            return Ok(());
+        };
+        let what = format!(
+            "a foreign key with SET DEFAULT while column \"{column}\" has another default in partition \"{}\"",
+            table.short_name()
+        );
+        Err(Error::unsupported(what).with_hint("give it the default of the parent"))
     }
 }

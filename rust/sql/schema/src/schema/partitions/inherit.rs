@@ -378,7 +378,7 @@ impl Alteration<'_> {
 
     /// Refuses an action with ONLY that has made a table differ from its partitions.
     fn check_only(&mut self, action: &Action) -> Result<()> {
-        use ast::TableConstraint::{ForeignKey, PrimaryKey, Unique};
+        use ast::TableConstraint::{Exclude, ForeignKey, PrimaryKey, Unique};
         self.reload()?;
         let partitions = self.ddl.lock_partitions(self.table.table())?;
         let has_no_null = |name: &str| {
@@ -411,8 +411,12 @@ impl Alteration<'_> {
                 op,
                 Op::SetDefault { .. } | Op::DropDefault | Op::DropNotNull | Op::AddGenerated { .. }
             ),
-            // A dump with --clean drops keys in this way.
-            Action::DropConstraint { .. } => true,
+            // A dump adds exclusion constraints in this way, and with --clean it drops keys.
+            Action::AddConstraint {
+                constraint: Exclude(_),
+                ..
+            }
+            | Action::DropConstraint { .. } => true,
             _ => false,
         };
         match is_allowed || partitions.is_empty() {
