@@ -209,6 +209,22 @@ def test_each_instance_names_itself_and_the_writer(tmp_path):
             assert status(connection)["Innodb_page_size"] > 0
 
 
+def test_both_dialects_list_the_same_instances_and_no_worker(tmp_path):
+    options = {"shared": True, "lease": PATIENCE_S}
+    with (
+        au.open(tmp_path, role="writer", name="one", **options) as first,
+        au.open(tmp_path, role="replica", name="two", **options),
+        au.open(tmp_path, **options),
+        serving(first) as server,
+        server.connect() as connection,
+    ):
+        assert any(name.startswith("worker-") for name in first.instances)
+        listed = "SELECT server_id, session_id, is_current FROM {} ORDER BY 1"
+        rows = ask(connection, listed.format("information_schema.replica_host_status"))
+        assert rows == first.sql(listed.format("aurora_replica_status()")).to_list()
+        assert [name for name, _, _ in rows] == ["one", "two"]
+
+
 def test_the_writer_of_an_exclusive_cluster_changes_in_a_failover(served):
     writer = "SELECT SERVER_ID, @@aurora_server_id FROM information_schema.replica_host_status"
     writer += " WHERE SESSION_ID = 'MASTER_SESSION_ID'"

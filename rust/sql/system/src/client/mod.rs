@@ -11,6 +11,7 @@
 //! | `advisory` | advisory locks |
 //! | `outbox` | notifications that wait for their commit |
 //! | `exports` | exported snapshots |
+//! | `topology` | the instances that drivers are told of |
 //! | `mysql` | warnings, user variables and `LAST_INSERT_ID` |
 
 mod activity;
@@ -22,6 +23,7 @@ mod mysql;
 mod outbox;
 mod statement_stats;
 mod temp_files;
+mod topology;
 mod usage;
 
 use std::any::Any;
@@ -54,6 +56,7 @@ pub use statement_stats::{
 };
 pub(crate) use statement_stats::{Figures, StatementStats, Times};
 pub use temp_files::{ListedFile, TempFiles};
+pub use topology::ListedInstance;
 pub(crate) use usage::command_names;
 pub use usage::{ServerView, Usage};
 

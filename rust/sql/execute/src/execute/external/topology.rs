@@ -1,18 +1,16 @@
 //! The functions by which clients identify the cluster and its instances. Failover-aware drivers find the writer with them.
 
 use aurora_datum::{Datum, Result};
-use aurora_runtime::{InstanceStatus, Status};
+use aurora_runtime::Status;
 use aurora_session::admin;
 use aurora_sql_catalog::error::OrSql;
-use aurora_sql_catalog::hash_of;
 use aurora_sql_system::Rows;
+use aurora_sql_system::client::ListedInstance;
 
 use super::call::{Scalar, Set};
 use super::cluster::{ask, lsn};
 use crate::execute::env::Env;
 
-/// The `session_id` by which Amazon Aurora marks a writer.
-const WRITER_SESSION: &str = "MASTER_SESSION_ID";
 /// The formats of the control file and of the catalog in the version of PostgreSQL that the engine reports.
 const FORMAT_VERSIONS: [i64; 2] = [1800, 202_506_291];
 
@@ -34,32 +32,20 @@ pub(super) const SETS: &[(&str, Set)] = &[
       oldest_read_view_lsn:int8 pending_read_ios:int8 read_ios:int8 iops:int8 cpu:float8 role:text promotion_tier:int4 \
       instance_class:text replica_lag_in_lsns:int8 connections:int8 volatile", |env, _| {
         let status = ask(env, admin::Status {})?;
-        Ok(status.instances.iter().map(|of| instance_row(&status, of, env.run.context.statement_us)).collect())
+        Ok(ListedInstance::all(&status).map(|of| instance_row(&status, of, env.run.context.statement_us)).collect())
     }),
     ("pg_control_system() pg_control_version:int4 catalog_version_no:int4 system_identifier:int8 \
       pg_control_last_modified:timestamptz volatile", |env, _| control_row(env)),
 ];
 
-/// A reader has a UUID, which lasts for as long as the same writer owns the volume.
-fn session_id(status: &Status, of: &InstanceStatus) -> String {
-    if of.role == "writer" {
-        return WRITER_SESSION.to_owned();
-    }
-    let [high, low] =
-        [0_u8, 1].map(|half| hash_of((half, &of.name, &status.cluster, status.epoch)));
-    let digits = format!("{high:016x}{low:016x}");
-    [0..8, 8..12, 12..16, 16..20, 20..32]
-        .map(|part| &digits[part])
-        .join("-")
-}
-
 /// A figure that has no counterpart here is 0.
 #[rustfmt::skip]
-fn instance_row(status: &Status, of: &InstanceStatus, now_us: i64) -> Vec<Datum> {
+fn instance_row(status: &Status, listed: ListedInstance<'_>, now_us: i64) -> Vec<Datum> {
+    let ListedInstance { status: of, session_id, is_current } = listed;
     let (zero, count) = (|| Datum::Int(0), |count: u64| Datum::Int(count.cast_signed()));
     vec![
-        Datum::text(of.name.as_str()), Datum::text(session_id(status, of)), lsn(status.points.vdl), lsn(of.readable), lsn(of.readable),
-        count((of.shown_ms_p50 * 1000.0) as u64), zero(), Datum::Bool(!matches!(of.role, "fenced" | "crashed")), zero(), Datum::Null,
+        Datum::text(of.name.as_str()), Datum::text(session_id), lsn(status.points.vdl), lsn(of.readable), lsn(of.readable),
+        count((of.shown_ms_p50 * 1000.0) as u64), zero(), Datum::Bool(is_current), zero(), Datum::Null,
         Datum::TimestampTz(now_us), zero(), zero(), Datum::Float8(of.lag_ms), Datum::Float8(0.0), zero(), zero(), zero(), zero(),
         count(of.cache.misses), zero(), Datum::Float8(0.0), Datum::text(of.role), Datum::Int(of.tier.into()),
         Datum::text(of.class.as_str()), count(of.lag_lsns), count(of.connections as u64),

@@ -9,6 +9,7 @@ use aurora_sql_catalog::error::OrSql;
 use aurora_sql_syntax::mysql::reserved_words;
 
 use super::listing::Listing;
+use crate::client::ListedInstance;
 use crate::settings::SystemVariable;
 use crate::system::rows::{Rows, row};
 
@@ -94,18 +95,14 @@ pub(super) fn instances(listing: &Listing<'_>) -> Result<Rows> {
         .call(Via(listing.host), admin::Status {})
         .or_sql()?;
     let (now, mut rows) = (Datum::TimestampTz(wall_us()), Rows::new());
-    for of in &status.instances {
-        let session = match of.role {
-            "writer" => "MASTER_SESSION_ID".to_owned(),
-            "replica" => format!("{}-{}", status.cluster, of.name),
-            _ => continue,
-        };
+    for listed in ListedInstance::all(&status) {
+        let (of, is_current) = (listed.status, Datum::Int(listed.is_current.into()));
         let (lag, read) = (Datum::Float8(of.lag_ms), of.readable.0);
         rows.push(row![
             of.name,
-            session,
+            listed.session_id,
             lag,
-            1,
+            is_current,
             now,
             read + of.lag_lsns,
             read
