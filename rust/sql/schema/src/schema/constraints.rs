@@ -9,7 +9,7 @@ use aurora_sql_syntax::tables::Clauses;
 use aurora_sql_syntax::{name_of, refuse, with_column_ids};
 use sqlparser::ast::{self, ColumnOption, TableConstraint};
 
-use super::keys::needs_key;
+use super::keys::{give_session, needs_key};
 use super::names::Names;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
@@ -380,7 +380,8 @@ impl Ddl<'_> {
         expr: &ast::Expr,
         names: &mut Names<'_>,
     ) -> Result<CheckSpec> {
-        let (bound, slots) = self.bind_stored(expr, table.name, table.columns, true)?;
+        let (mut bound, slots) = self.bind_stored(expr, table.name, table.columns, true)?;
+        give_session(&mut bound);
         let fixed = self.stored_expr(table.columns, &bound, slots);
         let is_varying = fixed.is_none();
         let condition = fixed

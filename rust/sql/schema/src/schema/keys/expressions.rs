@@ -1,13 +1,16 @@
 //! Decides which expressions a table's definition can have, and translates them.
 
+use std::sync::Arc;
+
 use aurora_datum::{Body, Dependence, Error, Result, SqlState, Type, Volatility};
 use aurora_engine::{IndexOn, TableSpec};
 use aurora_scan::expr::{ColumnName, Expr as Stored};
-use aurora_sql_catalog::{Object, Objects, SqlColumn};
+use aurora_sql_catalog::{Object, ObjectBody, Objects, SqlColumn};
 use aurora_sql_plan::executor::{evaluate_constant, session_functions};
 use aurora_sql_plan::stored::{Translator, with_types};
 use aurora_sql_plan::{Expr, ExprKind};
 use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::recurse;
 
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
@@ -84,6 +87,25 @@ fn needs_session(part: &Expr) -> bool {
             ExprKind::Routine(..) | ExprKind::Setting(_) => false,
             _ => true,
         }
+}
+
+/// Makes each call in a check stable whose function may ask for the session, although it is declared immutable. The
+/// check then runs in the session of the writer, as in PostgreSQL.
+pub(in crate::schema) fn give_session(condition: &mut Expr) {
+    if let ExprKind::Routine(call, _) = &mut condition.kind
+        && call.routine().volatility == Volatility::Immutable
+        && let Some(copies) = call.embedded.clone()
+        && copies.all().any(|of| of.may_ask_for_session())
+    {
+        let call = Arc::make_mut(call);
+        if let ObjectBody::Routine(routine) = &mut Arc::make_mut(&mut call.object).body {
+            Arc::make_mut(routine).volatility = Volatility::Stable;
+        }
+        let others = copies.all().filter(|of| of.oid != call.object.oid);
+        let all = others.chain([&call.object]).map(|of| Object::clone(of));
+        call.embedded = Some(Arc::new(Objects::of_copies(all.collect())));
+    }
+    condition.each_operand_mut(&mut |operand| recurse(|| give_session(operand)));
 }
 
 pub(in crate::schema) fn check_immutable(bound: &Expr, message: &str) -> Result<()> {

@@ -9,7 +9,7 @@ mod parts;
 mod vectors;
 mod virtual_columns;
 
-pub(super) use expressions::check_immutable;
+pub(super) use expressions::{check_immutable, give_session};
 pub(super) use expressions::{refresh_types, replace_types};
 pub(super) use generated::generation_of;
 pub(super) use named_types::parts_naming;

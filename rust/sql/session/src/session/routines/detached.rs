@@ -3,13 +3,14 @@
 //! The engine computes those in the middle of a write, for any interface. So the function has no session and no tables,
 //! and can name only the objects that are stored with it.
 
+use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
 use aurora_datum::{Datum, Error, Result, Volatility};
 use aurora_engine::{Table, TableList};
 use aurora_session::{Database, Via};
 use aurora_sql_binder::{Namespace, bind_named};
-use aurora_sql_catalog::{Catalog, Objects, SqlTable, User};
+use aurora_sql_catalog::{Catalog, EVERYONE, Objects, SqlTable, USER, User};
 use aurora_sql_execute::{
     Evaluator, Execution, Invocation, Returned, RowFile, check_routine_depth,
 };
@@ -63,11 +64,25 @@ struct Detached<'a> {
     kept: &'a Kept,
 }
 
-/// The name of the role that the function of an index runs as, and so all that it calls. It reaches nothing that needs a
-/// privilege, so only the name matters.
+/// The settings of an immutable function. No catalog can tell the rights of its user here, so it has none.
+fn without_rights(name: Cow<'static, str>) -> Arc<Settings> {
+    let user = User {
+        oid: EVERYONE,
+        name,
+        active_roles: None,
+    };
+    let mut settings = Settings::default();
+    let identity = &mut settings.identity;
+    (identity.login, identity.session) = (user.clone(), user);
+    settings.shows_superuser = false;
+    Arc::new(settings)
+}
+
+/// The name of the role that the function of an index runs as, and so all that it calls.
 fn index_owner(invocation: Invocation<'_>) -> Option<&str> {
-    let inherited = || Some(&*invocation.settings.identity.definer.as_ref()?.name);
-    (invocation.call.object.rights.definer.as_deref()).or_else(inherited)
+    let caller = invocation.settings.identity.current();
+    let inherited = (caller.oid == EVERYONE && caller.name != USER).then_some(&*caller.name);
+    (invocation.call.object.rights.definer.as_deref()).or(inherited)
 }
 
 pub(super) fn run(invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<Returned> {
@@ -82,15 +97,8 @@ pub(super) fn run(invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<R
             .ok_or_else(|| invocation.misplaced())?,
     );
     // An immutable function must give every writer the same result, even if it was wrongly declared so.
-    static SETTINGS: LazyLock<Arc<Settings>> = LazyLock::new(Arc::default);
-    let as_owner = index_owner(invocation).map(|name| {
-        let mut settings = Settings::clone(&SETTINGS);
-        settings.identity.definer = Some(User {
-            name: name.to_owned().into(),
-            ..User::default()
-        });
-        Arc::new(settings)
-    });
+    static SETTINGS: LazyLock<Arc<Settings>> = LazyLock::new(|| without_rights(USER.into()));
+    let as_owner = index_owner(invocation).map(|name| without_rights(name.to_owned().into()));
     let invocation = Invocation {
         settings: if call.routine().volatility == Volatility::Immutable {
             as_owner.as_ref().unwrap_or(&SETTINGS)

@@ -101,7 +101,9 @@ impl Alteration<'_> {
             .binding(|names| bind_domain_rules(names, column, position, &mut slots))?;
         rules.retain(|rule| rule.check.is_none_or(|check| check.is_valid));
         for (number, rule) in rules.into_iter().enumerate() {
-            let stored = self.ddl.stored_expr(&table.columns, &rule.holds, slots);
+            let mut holds = rule.holds.clone();
+            crate::schema::keys::give_session(&mut holds);
+            let stored = self.ddl.stored_expr(&table.columns, &holds, slots);
             let Some(condition) = stored.filter(|_| rule.holds.slots().contains(&position)) else {
                 others.push(rule);
                 continue;
