@@ -18,6 +18,7 @@ from aurora_engine._schema.types import stored_type
 from aurora_engine._util.deep_json import load_deep_json
 from aurora_engine._util.exact_json import dump_json, load_exact_json
 from aurora_engine._util.progress import late_bar
+from aurora_engine._util.special_times import SpecialTime, special_time
 from aurora_engine.aio._loop import cancelable_future, operation_future
 from aurora_engine.aio.reads import change_schema_in, restore_in, scan_in, sql_in_transaction
 from aurora_engine.cluster.schema_editor import SchemaEditor
@@ -63,5 +64,7 @@ _engine.register_hooks(
         "load_deep_json": load_deep_json,
         "load_exact_json": load_exact_json,
         "dump_json": dump_json,
+        "special_time": special_time,
+        "special_time_class": SpecialTime,
     }
 )

@@ -12,6 +12,7 @@ from typing import Any, Literal, Self
 from aurora_engine import _engine
 from aurora_engine._schema.sql_text import DATABASE, SCHEMA
 from aurora_engine._util.arguments import check_number, seconds_of
+from aurora_engine._util.special_times import keeping_special_times
 from aurora_engine.exceptions import InvalidOption, SchemaMismatch
 
 POSITION_MAX = 2**63 - 1
@@ -123,7 +124,9 @@ class LoggedCommit:
 def row_changes(rows: _engine.RowChanges) -> Iterator[RowChange]:
     """Converts the binding's rows."""
     database, schema, table = _names(rows.table)
-    for before, after in rows.images():
+    with keeping_special_times():
+        images = rows.images()
+    for before, after in images:
         kind: Literal["insert", "update", "delete"]
         kind = "insert" if before is None else "delete" if after is None else "update"
         yield RowChange(kind, table, before, after, schema, database)

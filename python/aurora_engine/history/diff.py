@@ -15,6 +15,7 @@ from aurora_engine._engine import Expr
 from aurora_engine._schema.rows import Row, astuple, is_model
 from aurora_engine._util.arguments import describe, invalid_option
 from aurora_engine._util.exact_json import JSON_NULL, JsonFloat
+from aurora_engine._util.special_times import keeping_special_times
 from aurora_engine._util.urls import is_url
 from aurora_engine.exceptions import (
     InvalidOption,
@@ -222,7 +223,7 @@ class _Cloneable(Protocol):
 
 def changes_between(cluster: _Cloneable, name: str, since: Any, until: Any) -> Changes:
     """Returns the row changes of a table between two points in time, which may be on different timelines."""
-    with ExitStack() as stack:
+    with ExitStack() as stack, keeping_special_times():
         shown, before, after = _states(_views(cluster, (since, until), stack), name)
         # The handle outlives the clone it came from: only its class and schema are used.
         return Changes(shown, differences(before, after))
@@ -281,7 +282,7 @@ def restoration(
     def meant(change: Change) -> bool:
         return asked is None or any(asked(row) for row in (change.before, change.after) if row is not None)
 
-    with then:
+    with then, keeping_special_times():
         now, past = _State(tx, table), _as_it_was(then, there or table, table)
         now.find_json_nulls(*bounds)
         past.find_json_nulls(*bounds)

@@ -9,7 +9,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
 use crate::convert::schema::PySchema;
-use crate::convert::to_py::to_py;
+use crate::convert::special_times::cell_to_py;
 use crate::table::batches::{Batches, KIND, labelled};
 
 type Image<'py> = Option<Bound<'py, PyDict>>;
@@ -50,7 +50,7 @@ impl RowChanges {
         let image = |values: &Vec<Value>| {
             let row = PyDict::new(py);
             for ((name, column), value) in names.iter().zip(columns).zip(values) {
-                row.set_item(name, to_py(py, value.as_ref(), column.data_type)?)?;
+                row.set_item(name, cell_to_py(py, value.as_ref(), column.data_type)?)?;
             }
             PyResult::Ok(row)
         };

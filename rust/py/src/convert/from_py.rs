@@ -18,6 +18,7 @@ use crate::convert::pytypes::{PyTypes, types};
 use crate::convert::scalars::{
     WHOLE_MICROSECONDS, has_nanoseconds, is_null, numpy_kind, numpy_time,
 };
+use crate::convert::special_times::special_value;
 use crate::convert::to_py::EPOCH_ORDINAL;
 use crate::exceptions::{Raise, describe};
 use crate::interpreter::hooks::hooks;
@@ -31,6 +32,9 @@ pub fn to_value(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
         match of_type(column, object) {
             Err(_) if is_null(object) => {}
             Err(error) => {
+                if let Some(value) = special_value(column.data_type, object)? {
+                    return Ok(value);
+                }
                 return stored_form(object)?.map_or(Err(error), |plain| of_type(column, &plain));
             }
             value => return value,

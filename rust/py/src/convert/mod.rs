@@ -8,5 +8,6 @@ pub(crate) mod pytypes;
 pub(crate) mod row_shape;
 pub(crate) mod scalars;
 pub(crate) mod schema;
+pub(crate) mod special_times;
 pub(crate) mod to_py;
 pub(crate) mod vectors;

@@ -51,6 +51,8 @@ pub struct Hooks {
     pub load_deep_json: Py<PyAny>,
     pub load_exact_json: Py<PyAny>,
     pub dump_json: Py<PyAny>,
+    pub special_time: Py<PyAny>,
+    pub special_time_class: Py<PyAny>,
 }
 
 static HOOKS: PyOnceLock<Hooks> = PyOnceLock::new();

@@ -12,7 +12,8 @@ use smallvec::SmallVec;
 
 use crate::convert::errors::raise_engine;
 use crate::convert::row_shape::RowShape;
-use crate::convert::to_py::{stored_json_to_py, to_py};
+use crate::convert::special_times::cell_to_py;
+use crate::convert::to_py::stored_json_to_py;
 use crate::exceptions::in_table;
 use crate::session::{Gil, Halt, OrRaise, Tried};
 use crate::statement::txn::Core;
@@ -408,7 +409,7 @@ pub fn start_row<'py>(
             shape.defer(&made, place)
         } else {
             let is_json = matches!(value, ValueRef::Json(_));
-            to_py(py, value, columns[index].data_type).and_then(|value| {
+            cell_to_py(py, value, columns[index].data_type).and_then(|value| {
                 if is_json && value.is_none() {
                     shape.note_json_null(&made, place)?;
                 }
