@@ -143,6 +143,21 @@ def test_load_finds_a_table_in_another_schema(cluster_dir, tmp_path, run):
         assert db.sql("SELECT id FROM web.notes").to_list() == [(2,)]
 
 
+def test_digits_that_name_a_snapshot_and_an_lsn_need_a_prefix(cluster_dir, tmp_path, run, capsys):
+    backup = tmp_path / "backup"
+    with au.open(cluster_dir, backup=backup) as db:
+        create(db)
+        db.backup_now(timeout=PATIENCE_S)
+        first = db.vdl
+        db.sql("INSERT INTO notes VALUES (2)")
+        second = db.snapshot(str(first)).lsn
+        db.backup_now(timeout=PATIENCE_S)
+    for command in (("backtrack", cluster_dir), ("restore", backup, tmp_path / "restored", "--at")):
+        assert main([*map(str, command), str(first)]) == 2
+        assert f"write lsn:{first} or snapshot:{first}" in capsys.readouterr().err
+    assert [run("verify", backup, "--at", f"{kind}:{first}")["lsn"] for kind in ("lsn", "snapshot")] == [first, second]
+
+
 def test_restore_and_verify_prefer_a_snapshot_to_an_lsn(cluster_dir, tmp_path, run):
     backup = tmp_path / "backup"
     with au.open(cluster_dir, backup=backup) as db:

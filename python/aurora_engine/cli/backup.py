@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import argparse
+import datetime as dt
 import warnings
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import asdict
+from functools import cache
 from pathlib import Path
+from typing import TypeVar
 
 from aurora_engine._util.paths import location
+from aurora_engine.api import Cluster
 from aurora_engine.api.restore import restore
 from aurora_engine.api.verify import verify
-from aurora_engine.backup import backups, key_of_backup
+from aurora_engine.backup import Backups, backups, key_of_backup
 from aurora_engine.cli.common import (
     POINT,
     Commands,
@@ -22,6 +27,7 @@ from aurora_engine.cli.common import (
     add_output,
     add_tls,
     encryption_key,
+    has_lsn,
     opener,
     operating,
     point,
@@ -32,6 +38,7 @@ from aurora_engine.cli.common import (
 from aurora_engine.exceptions import AuroraError, BackupWarning
 
 _DAMAGED = 1
+_T = TypeVar("_T")
 
 
 def add_commands(commands: Commands) -> None:
@@ -69,20 +76,36 @@ def _add_source(command: argparse.ArgumentParser) -> None:
     add_output(command, progress=True)
 
 
-def _snapshots(options: argparse.Namespace) -> list[str]:
-    """The names of the snapshots in a backup or a cluster. The command itself reports why one cannot be read."""
-    with suppress(AuroraError):
-        key = key_of_backup(location(options.url), read_key(options.key_file), encryption_key(options))
-        histories = backups(options.url, key=key, cluster=options.cluster).clusters
-        return [one.name for cluster in histories for one in backups(options.url, key=key, cluster=cluster).snapshots]
-    if Path(location(options.url)).is_dir():
-        with suppress(AuroraError), opener(options)(options.url, read_only=True) as db:
-            return [one.name for one in db.snapshots()]
-    return []
+def _point(options: argparse.Namespace) -> int | dt.datetime | str | None:
+    """The point that ``--at`` names in a backup or a cluster. The command itself reports why one cannot be read."""
+
+    @cache
+    def histories() -> list[Backups]:
+        with suppress(AuroraError):
+            key = key_of_backup(location(options.url), read_key(options.key_file), encryption_key(options))
+            clusters = backups(options.url, key=key, cluster=options.cluster).clusters
+            return [backups(options.url, key=key, cluster=cluster) for cluster in clusters]
+        return []
+
+    def ask(question: Callable[[Cluster], _T], otherwise: _T) -> _T:
+        if not histories() and Path(location(options.url)).is_dir():
+            with suppress(AuroraError), opener(options)(options.url, read_only=True) as db:
+                return question(db)
+        return otherwise
+
+    def names() -> list[str]:
+        in_backup = [one.name for history in histories() for one in history.snapshots]
+        return ask(lambda db: [one.name for one in db.snapshots()], in_backup)
+
+    def is_available(lsn: int) -> bool:
+        in_backup = any((one.earliest_lsn or 0) <= lsn <= (one.latest_lsn or -1) for one in histories())
+        return ask(lambda db: has_lsn(db, lsn), in_backup)
+
+    return point(options.at, names, is_available)
 
 
 def _restore(options: argparse.Namespace) -> int:
-    at = point(options.at, lambda: _snapshots(options))
+    at = _point(options)
     with restore(
         options.url, options.target, at=at, key=read_key(options.key_file), cluster=options.cluster, wait=True,
         progress=shows_progress(options), tls=options.tls, encryption_key=encryption_key(options),
@@ -107,7 +130,7 @@ def _confirm(options: argparse.Namespace) -> int:
 
 
 def _verify(options: argparse.Namespace) -> int:
-    at = point(options.at, lambda: _snapshots(options))
+    at = _point(options)
     with verify(
         options.url, read_key(options.key_file), at=at, cluster=options.cluster, tables=options.tables,
         progress=shows_progress(options), encryption_key=encryption_key(options),

@@ -21,7 +21,7 @@ from aurora_engine._util.urls import TLS_VARIABLE, is_url
 from aurora_engine.api import Cluster
 from aurora_engine.api.open import open as open_cluster
 from aurora_engine.backup import read_encryption_key
-from aurora_engine.exceptions import AlreadyOpen, InvalidOption
+from aurora_engine.exceptions import AlreadyOpen, InvalidOption, OutsideWindow
 
 Commands: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"  # noqa: SLF001 - it has no public name
 POINT = "an LSN, a time with a UTC offset (2026-01-31T12:00:00+00:00), or a snapshot name"
@@ -155,20 +155,46 @@ def was_shared(directory: str) -> bool:
     return Path(directory, _MEMBERS_FILE).exists()
 
 
-def point(text: str | None, snapshots: Callable[[], Iterable[str]]) -> int | dt.datetime | str | None:
-    """Parses a point in time. As in SQL, the name of one of the snapshots wins over an LSN or a time."""
+def point(
+    text: str | None, snapshots: Callable[[], Iterable[str]], has_lsn: Callable[[int], bool]
+) -> int | dt.datetime | str | None:
+    """Parses a point in time as SQL does. Digits that name both a snapshot and an available LSN need a prefix."""
     if text is None:
         return None
-    try:
-        found = int(text) if text.isdecimal() else dt.datetime.fromisoformat(text)
-    except ValueError:
-        return text
+    kind, _, rest = text.partition(":")
+    found: int | dt.datetime | str
+    if kind == "snapshot" and rest:
+        found = rest
+    elif kind == "lsn" and rest.isdecimal():
+        found = int(rest)
+    else:
+        try:
+            found = int(text) if text.isdecimal() else dt.datetime.fromisoformat(text)
+        except ValueError:
+            return text
     if text in snapshots():
+        if text.isdecimal() and has_lsn(int(text)):
+            message = f"{text} is both an LSN and the name of a snapshot; write lsn:{text} or snapshot:{text}"
+            raise InvalidOption(message, option="at", expected="a prefix", got=text)
         return text
     if isinstance(found, dt.datetime) and found.tzinfo is None:
         message = f"the time {text} has no UTC offset; add one, as in {found.isoformat()}+00:00"
         raise InvalidOption(message, option="at", expected="a time with an offset", got=text)
     return found
+
+
+def point_in(db: Cluster, text: str | None) -> int | dt.datetime | str | None:
+    """Parses a point in the time of an open cluster."""
+    return point(text, lambda: [one.name for one in db.snapshots()], partial(has_lsn, db))
+
+
+def has_lsn(db: Cluster, lsn: int) -> bool:
+    """Whether an LSN is a point that a cluster can go back to."""
+    try:
+        db._find(lsn)  # noqa: SLF001 - made for this
+    except (OutsideWindow, InvalidOption):
+        return False
+    return True
 
 
 def read_key(path: str | None) -> bytes | None:

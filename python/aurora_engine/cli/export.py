@@ -28,7 +28,7 @@ from aurora_engine.cli.common import (
     add_output,
     encryption_key,
     join_or_open,
-    point,
+    point_in,
     show,
     shows_progress,
     was_shared,
@@ -89,7 +89,7 @@ def _open(options: argparse.Namespace) -> Cluster:
 @contextmanager
 def _view(db: Cluster, text: str | None) -> Iterator[View]:
     snapshots = {} if text is None else {one.name: one.lsn for one in db.snapshots()}
-    at = point(text, lambda: snapshots)
+    at = point_in(db, text)
     if isinstance(at, str) and at not in snapshots:
         raise UnknownSnapshot(f'snapshot "{at}" does not exist; pass {POINT}', name=at)
     with ExitStack() as stack:

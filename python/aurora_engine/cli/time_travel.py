@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import datetime as dt
 from dataclasses import asdict
 
 from aurora_engine._util.paths import location
@@ -21,7 +20,7 @@ from aurora_engine.cli.common import (
     encryption_key,
     join_or_open,
     operating,
-    point,
+    point_in,
     show,
     shows_progress,
 )
@@ -66,10 +65,6 @@ def add_commands(commands: Commands) -> None:
     add_output(command, progress=True)
 
 
-def _point(db: Cluster, text: str | None) -> int | dt.datetime | str | None:
-    return point(text, lambda: [one.name for one in db.snapshots()])
-
-
 def _snapshot(options: argparse.Namespace) -> int:
     if options.name is None and (options.delete or options.proof):
         message = "--delete and --proof apply to one snapshot; pass its name"
@@ -105,7 +100,7 @@ def _backtrack(options: argparse.Namespace) -> int:
     if options.to is None and not options.use_earliest:
         return _show_window(options)
     with operating(options, "backtrack") as db:
-        done = db.backtrack(_point(db, options.to), use_earliest=options.use_earliest)
+        done = db.backtrack(point_in(db, options.to), use_earliest=options.use_earliest)
     text = f"Backtracked to {done.backtrack_to.isoformat()} (LSN {done.lsn}). To undo it, backtrack to {done.from_lsn}."
     show(options, asdict(done), text)
     return 0
@@ -126,7 +121,7 @@ def _clone(options: argparse.Namespace) -> int:
     with (
         time_progress("clone", shown=shows_progress(options)),
         _open_source(options) as db,
-        db.clone(options.target, at=_point(db, options.at), encryption_key=key) as clone,
+        db.clone(options.target, at=point_in(db, options.at), encryption_key=key) as clone,
     ):
         result = {"path": clone.path, "cluster": clone.status().cluster}
     show(options, result, f"Cloned {options.directory} to {options.target}.")

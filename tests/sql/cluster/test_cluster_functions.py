@@ -30,6 +30,19 @@ def test_a_session_reads_at_an_lsn_a_time_or_a_snapshot(members):
                 run(session, f"SET aurora_read_at = '{moment}'", "SELECT 1")
 
 
+def test_digits_that_name_a_snapshot_and_an_lsn_need_a_prefix(members):
+    db, _ = members
+    [(lsn,)] = run(db, "CREATE TABLE t AS SELECT 1 AS n", "SELECT aurora_lsn()")
+    run(db, "UPDATE t SET n = 2", f"SELECT aurora_snapshot('{lsn}'), aurora_snapshot('{10**15}')", "UPDATE t SET n = 3")
+    with db.sql_session() as session:
+        for moment, n in ((f"lsn:{lsn}", 1), (f"snapshot:{lsn}", 2), (10**15, 2)):
+            assert run(session, f"SET aurora_read_at = '{moment}'", "TABLE t") == [(n,)]
+        with pytest.raises(ex.SqlError, match=f"write 'lsn:{lsn}' or 'snapshot:{lsn}'"):
+            run(session, f"SET aurora_read_at = '{lsn}'", "TABLE t")
+    assert state(db, f"SELECT aurora_backtrack('{lsn}')") == "22023"
+    assert run(db, f"SELECT aurora_backtrack('snapshot:{lsn}')", "TABLE t") == [(2,)]
+
+
 def test_a_backtrack_goes_back_and_forward_and_the_abandoned_state_stays_readable(members):
     db, other = members
     [(before,)] = run(db, "CREATE TABLE t AS SELECT 1 AS n", "SELECT aurora_lsn()")

@@ -149,15 +149,11 @@ impl Session {
     fn find_past(&mut self, host: &dyn Host) -> Result<()> {
         let text = &self.settings.read_at;
         if self.past.as_ref().is_none_or(|(known, _)| known != text) {
-            let snapshots = self
-                .database
-                .db
-                .call(Via(host), aurora_session::admin::Snapshots {})
-                .or_sql()?;
             let target = target_of(
                 text,
                 &self.database.context(&self.settings, None)?,
-                &snapshots,
+                &self.database.db,
+                Timed::starting(host, None),
             )?;
             let past = Arc::new(self.database.at(host, target, &self.settings.identity)?);
             if let Some(shared) = Shared::of(&self.state) {

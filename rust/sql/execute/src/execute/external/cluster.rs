@@ -3,15 +3,18 @@
 use aurora_datum::{Context, Datum, Result, SqlState, Type};
 use aurora_engine::LogRequest;
 use aurora_page::Lsn;
-use aurora_runtime::{SnapshotInfo, Target};
+use aurora_runtime::Error::OutsideWindow;
+use aurora_runtime::Target;
 use aurora_session::{Actor, Database, LocalSource, LogSource, OwnerCall, admin, block};
 use aurora_sql_catalog::count_catalog_work;
+use aurora_sql_catalog::error::cluster_cause;
 use aurora_sql_syntax::error::fail;
 use aurora_sql_system::settings::AURORA_VERSION;
 
 use super::call::{Scalar, Set, text};
 use crate::execute::env::Env;
 use crate::execute::expression::invocation::runner_in;
+use crate::execute::host::Timed;
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -31,7 +34,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         let to = match &a[0] {
             Datum::Int(lsn) => Target::Lsn(Lsn((*lsn).try_into().or_else(|_| fail(SqlState::INVALID_PARAMETER_VALUE, "an LSN cannot be negative"))?)),
             Datum::TimestampTz(us) => Target::Time(*us),
-            other => target_of(text(other), &env.run.context, &ask(env, admin::Snapshots {})?)?,
+            other => target_of(text(other), &env.run.context, env.catalog()?.db, env.waiter)?,
         };
         let (txn, settings) = (env.run.transaction()?, &env.run.settings);
         let done = act(env, |db, actor| db.backtrack(env.waiter, actor, to, false))?;
@@ -53,12 +56,36 @@ pub(super) const SETS: &[(&str, Set)] = &[
 ];
 
 /// The point in time that a text names: a snapshot if there is one with this name, an LSN, or a time that begins with its year.
-pub fn target_of(text: &str, context: &Context, snapshots: &[SnapshotInfo]) -> Result<Target> {
+///
+/// Digits that name both a snapshot and an available LSN need the prefix `snapshot:` or `lsn:`.
+pub fn target_of(
+    text: &str,
+    context: &Context,
+    db: &Database,
+    waiter: Timed<'_>,
+) -> Result<Target> {
+    let lsn = |digits: &str| digits.parse().ok().map(|lsn| Target::Lsn(Lsn(lsn)));
+    let snapshots = waiter.finish(db.call(waiter, admin::Snapshots {}))?;
     if snapshots.iter().any(|snapshot| snapshot.name == text) {
+        if let Some(target) = lsn(text) {
+            match waiter.finish(db.call(waiter, admin::Find { target })) {
+                Ok(_) => {
+                    let message = format!(
+                        "{text} is both an LSN and the name of a snapshot; write 'lsn:{text}' or 'snapshot:{text}'"
+                    );
+                    return fail(SqlState::INVALID_PARAMETER_VALUE, message);
+                }
+                Err(error) if matches!(cluster_cause(&error), Some(OutsideWindow { .. })) => {}
+                Err(error) => return Err(error),
+            }
+        }
         return Ok(Target::Snapshot(text.to_owned()));
     }
-    if let Ok(lsn) = text.parse() {
-        return Ok(Target::Lsn(Lsn(lsn)));
+    if let Some(name) = text.strip_prefix("snapshot:") {
+        return Ok(Target::Snapshot(name.to_owned()));
+    }
+    if let Some(target) = lsn(text.strip_prefix("lsn:").unwrap_or(text)) {
+        return Ok(target);
     }
     let has_year = text
         .split_once('-')
