@@ -306,6 +306,7 @@ SCRIPTS = {
         a: set max_execution_time = 20
         a: select count(*) from t where sleep(30) = 0 => 3024
         a: update t set v = sleep(0.03)
+        a: select 1 where sleep(30) = 0 => 3024
     """,
 }
 
@@ -720,6 +721,21 @@ def test_kill_ends_a_statement_or_a_connection(connect):
     ask(killer, f"kill {victim.thread_id()}")
     assert ask(killer, "select count(*) from t for update") == [(2,)]
     assert refusal(victim, "select 1") in (1053, 2006, 2013)
+
+
+@pytest.mark.parametrize(
+    ("statement", "rows"),
+    [("select sleep(3600)", [(1,)]), ("select sleep(3600) + 1, sleep(3600)", [(2, 1)]), ("do sleep(3600)", [])],
+)
+def test_a_sleep_without_a_table_gives_1_when_it_is_cut_short(connect, statement, rows):
+    killer, victim = connect(), connect()
+    state = f"select state from information_schema.processlist where id = {victim.thread_id()}"
+    with ThreadPoolExecutor() as pool:
+        answer = pool.submit(ask, victim, statement)
+        assert eventually(lambda: ask(killer, state) == [("User sleep",)])
+        ask(killer, f"kill query {victim.thread_id()}")
+        assert answer.result() == rows
+    assert ask(victim, "select sleep(0.01)") == [(0,)]
 
 
 def test_concurrent_transfers_need_no_retry_and_each_snapshot_is_whole(connect):

@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::{LockMode, LockWaitPolicy};
+use aurora_sql_plan::{Action, Plan};
 use aurora_sql_syntax::mysql::AccountName;
-use aurora_sql_system::client::MySqlState;
+use aurora_sql_system::client::{Activity, MySqlState, Signal};
 use aurora_sql_system::settings::{AURORA_VERSION, MYSQL_VERSION};
 
 use super::call::{Scalar, integer, optional, text};
 use super::session::{connection_id, session, sleep};
 use crate::execute::env::{Env, Rehearsal};
-use crate::execute::host::Timed;
+use crate::execute::expression::invocation::routine_depth;
+use crate::execute::host::{Timed, statement_timeout};
 
 /// What the names of the locks of `GET_LOCK` begin with in the engine.
 const LOCK_PREFIX: &str = "aurora.internal.user_lock.";
@@ -43,7 +45,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("within_group_concat_max_len(text, bool) text stable", cut_concatenation),
     ("mysql_sleep(float8) int8 volatile", |env, a| match is_left_out(env) {
         true => Ok(Datum::Int(0)),
-        false => sleep(env, a).map(|_| Datum::Int(0)),
+        false => sleep(env, a).map(|_| Datum::Int(0)).or_else(|error| cut_short(env, error)),
     }),
     ("mysql_get_lock(text, float8) int8 volatile nulls", |env, a| {
         let seconds = if let Datum::Float8(seconds) = a[1] { seconds } else { 0.0 };
@@ -91,6 +93,28 @@ fn is_left_out(env: &mut Env<'_, '_>) -> bool {
         env.caches.rehearsal = Rehearsal::Incomplete;
     }
     is_on
+}
+
+/// `SLEEP` gives 1 if `KILL QUERY` or the time limit has ended it, and its query only computes one row of values.
+/// Any other query of MySQL notices the interrupt when it reads on.
+fn cut_short(env: &Env<'_, '_>, error: Error) -> Result<Datum> {
+    fn is_one_row(plan: &Plan) -> bool {
+        match plan {
+            Plan::Compute { input, .. } => is_one_row(input),
+            Plan::Values { rows, .. } => rows.len() == 1,
+            _ => false,
+        }
+    }
+    let signal = env.run.settings.activity().and_then(Activity::signal);
+    let is_stopped = error.state() == SqlState::QUERY_CANCELED
+        && (signal == Some(Signal::Cancel)
+            || error.mysql_number() == statement_timeout().mysql_number());
+    let is_bare = routine_depth() == 0
+        && matches!(&env.run.statement.action, Action::Query(query) if is_one_row(&query.plan));
+    match is_stopped && is_bare {
+        true => Ok(Datum::Int(1)),
+        false => Err(error),
+    }
 }
 
 fn current_role(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {

@@ -2,6 +2,7 @@
 
 use aurora_datum::{Datum, Result};
 use aurora_runtime::wall_us;
+use aurora_session::Awaited;
 use aurora_sql_catalog::mysql::Scope;
 use aurora_sql_syntax::mysql::AccountName;
 
@@ -18,6 +19,11 @@ pub fn process_list(settings: &Settings, sees_all: bool, info_chars: usize) -> R
     for activity in settings.connections() {
         let of = activity.progress.lock().clone();
         let is_active = of.state == "active";
+        let state = match activity.waits.awaited() {
+            _ if !is_active => "",
+            Some(Awaited::Sleep) => "User sleep",
+            _ => "executing",
+        };
         let info = || String::from_iter(without_passwords(&of.query).chars().take(info_chars));
         if sees_all || of.user_oid == reader {
             rows.push(row![
@@ -27,7 +33,7 @@ pub fn process_list(settings: &Settings, sees_all: bool, info_chars: usize) -> R
                 Some(&of.database).filter(|name| !name.is_empty()),
                 if is_active { "Query" } else { "Sleep" },
                 (wall_us() - of.changed_us.max(activity.connected_us)) / SECOND_US,
-                if is_active { "executing" } else { "" },
+                state,
                 is_active.then(info),
             ]);
         }
