@@ -172,6 +172,14 @@ impl Code {
         self.types.iter().any(|declared| declared.contains(name))
     }
 
+    /// A cheap test on the text of a code. If it is false, so is [`Code::has_outdated_lexemes`].
+    pub(super) fn may_have_outdated_lexemes(text: &str) -> bool {
+        // The mark is the last field.
+        let is_marked = text.ends_with(&format!("\"lexemes\":{LEXEMES}}}"));
+        !is_marked
+            && (text.contains("\"tsvector\"") || text.to_ascii_lowercase().contains("unaccent"))
+    }
+
     /// Whether it gives a `tsvector` or may call `unaccent`, and lacks the mark of this release's stemmers.
     pub(super) fn has_outdated_lexemes(&self) -> bool {
         let result = self.types.get(self.result);

@@ -281,7 +281,8 @@ pub fn with_types(
 /// Whether the generated column with this encoded expression holds the stems of an earlier release.
 pub fn has_outdated_lexemes(encoded: &[u8]) -> bool {
     matches!(Stored::decode(encoded), Ok(Stored::Sql(call, _))
-        if Code::parse(&call.code).is_some_and(|code| code.has_outdated_lexemes()))
+        if Code::may_have_outdated_lexemes(&call.code)
+            && Code::parse(&call.code).is_some_and(|code| code.has_outdated_lexemes()))
 }
 
 /// The same encoded expression, for a column that still holds such stems.
