@@ -157,7 +157,9 @@ impl Binder<'_> {
         let guarded = self.sharing(value, |binder, value| {
             DomainRule::guard(binder.rules(value, declared)?, value.clone())
         })?;
+        // A user's function may ask for the session, whatever it declares.
         let is_constant = guarded.slots().is_empty()
+            && !guarded.has_routine()
             && !guarded.contains(&|part| part.own_volatility() != Volatility::Immutable);
         // One that fails stays, because the statement may never reach it.
         Ok(match is_constant
