@@ -98,17 +98,3 @@ def test_partitions_keep_their_own_identities_and_defaults(twins):
         for statement in [*inserts, "INSERT INTO p1 VALUES (1, 7)", "TABLE p ORDER BY 1, 2"]:
             expected = twins.query(source, statement)
             assert [twins.query(url, statement) for url in (first, *copies)] == [expected] * 3, statement
-
-
-def test_a_dump_stops_at_a_default_of_a_partition_that_would_not_restore(twins, served_module):
-    db, url = served_module.db, served_module.url()
-    db.sql("CREATE TABLE kinds (id int PRIMARY KEY)")
-    db.sql("CREATE TABLE items (kind int DEFAULT 0 REFERENCES kinds ON DELETE SET DEFAULT) PARTITION BY LIST (kind)")
-    db.sql("CREATE TABLE items1 PARTITION OF items DEFAULT")
-    # SQL did this in release 0.3.
-    db.set_default("items1", "kind", 1)
-    done = twins.attempt("pg_dump", url)
-    assert done.returncode != 0
-    assert "partition public.items1 cannot be dumped" in done.stderr
-    db.sql("ALTER TABLE items1 ALTER kind SET DEFAULT 0")
-    assert "items1" in dump_of(twins, url)

@@ -26,3 +26,30 @@ INSERT INTO stays VALUES (1, '[2,4)');
 ! 23P01
 INSERT INTO stays VALUES (2, '[2,4)');
 ! 23P01
+
+-- It must compare each column of the partition key with =.
+ALTER TABLE stays ADD EXCLUDE USING gist (during WITH &&);
+! 0A000
+ALTER TABLE stays ADD EXCLUDE USING gist (room WITH <>, during WITH &&);
+! 0A000
+CREATE TABLE computed (n int, EXCLUDE (n WITH =)) PARTITION BY LIST ((n + 1));
+! 0A000
+
+-- One with other operators does not stand for it.
+CREATE TABLE stays3 (during int4range, room int, EXCLUDE USING gist (room WITH =, during WITH -|-));
+= CREATE TABLE
+ALTER TABLE stays ATTACH PARTITION stays3 FOR VALUES IN (3);
+= ALTER TABLE
+INSERT INTO stays VALUES (3, '[1,3)'), (3, '[2,4)');
+! 23P01
+INSERT INTO stays VALUES (2, '[2,4)'), (2, '[7,8)') ON CONFLICT DO NOTHING;
+= INSERT 0 1
+UPDATE stays SET room = 2 WHERE room = 1;
+! 23P01
+ALTER TABLE stays2 DROP CONSTRAINT stays2_room_during_excl;
+! 42P16
+ALTER TABLE stays DROP CONSTRAINT apart;
+= ALTER TABLE
+SELECT conname FROM pg_constraint WHERE contype = 'x' ORDER BY 1;
+: conname name
+| stays3_room_during_excl

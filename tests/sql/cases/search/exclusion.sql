@@ -234,15 +234,13 @@ CREATE TABLE bad (n int, EXCLUDE (m WITH =));
 ! 42703
 CREATE TABLE bad (n int, EXCLUDE ((n + random()) WITH =));
 ! 42P17
--- Only a partition can have an exclusion constraint here.
+-- Partitioned tables.
 CREATE TABLE bad (n int, EXCLUDE (n WITH =)) PARTITION BY LIST (n);
 = CREATE TABLE
-~ ! 0A000
 CREATE TABLE whole (n int, r int4range) PARTITION BY LIST (n);
 = CREATE TABLE
 ALTER TABLE whole ADD EXCLUDE (n WITH =);
 = ALTER TABLE
-~ ! 0A000
 CREATE TABLE piece PARTITION OF whole (EXCLUDE USING gist (r WITH &&)) DEFAULT;
 = CREATE TABLE
 INSERT INTO whole VALUES (1, '[1,3)'), (2, '[2,4)') ON CONFLICT DO NOTHING;

@@ -158,6 +158,7 @@ impl Member {
                 index.def.unique,
                 index.def.nulls_equal,
                 method,
+                (table.definition).member_annotation(index.name(), note::OPERATORS),
                 index.vector_options().map(|options| options.space),
                 names(included_columns(table, index)),
             );

@@ -75,7 +75,7 @@ impl Ddl<'_> {
             return Ok(());
         }
         let table = self.table(&before.name)?.table().clone();
-        check_constraints(&table)?;
+        check_constraints(self, &table)?;
         let mut added = Member::all_of(&table);
         added.retain(|of| !before.definition.has_member(&of.name));
         if is_only || added.is_empty() {

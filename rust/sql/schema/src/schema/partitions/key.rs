@@ -76,7 +76,7 @@ impl Ddl<'_> {
             self.allow_format_17()?;
             self.annotate(name, Subject::Table, INNER_COLLATION, Some(String::new()))?;
         }
-        check_constraints(table.table())
+        check_constraints(self, table.table())
     }
 
     fn declare_key_part(&self, table: &SqlTable, part: usize, tree: &ast::Expr) -> Result<()> {
@@ -159,7 +159,7 @@ impl Ddl<'_> {
 }
 
 /// Each partition enforces the constraints by itself. So rows with one unique key must belong to one partition.
-pub(super) fn check_constraints(table: &Table) -> Result<()> {
+pub(super) fn check_constraints(ddl: &Ddl<'_>, table: &Table) -> Result<()> {
     let name = short_name(&table.name);
     if table.checks.iter().any(|check| {
         table
@@ -173,14 +173,22 @@ pub(super) fn check_constraints(table: &Table) -> Result<()> {
         );
     }
     if table.has_exclusions {
-        return fail(
-            SqlState::FEATURE_NOT_SUPPORTED,
-            "exclusion constraints are not supported on partitioned tables",
-        );
+        ddl.allow_format_17()?;
     }
-    for index in table.indexes.iter().filter(|index| index.def.unique) {
+    for index in &table.indexes {
+        let operators = (table.definition).member_annotation(index.name(), note::OPERATORS);
+        if !index.def.unique && operators.is_none() {
+            continue;
+        }
         let is_primary = primary_index(table).is_some_and(|own| own.name() == index.name());
-        let kind = if is_primary { "PRIMARY KEY" } else { "UNIQUE" };
+        let kind = match operators {
+            Some(_) => "EXCLUDE",
+            None if is_primary => "PRIMARY KEY",
+            None => "UNIQUE",
+        };
+        // Each partition enforces it alone, so rows that conflict must be equal in the partition key.
+        let compares_equal =
+            |part: usize| operators.is_none_or(|all| all.split_whitespace().nth(part) == Some("="));
         let refused = |message: &str, detail: String| {
             Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail))
         };
@@ -194,13 +202,13 @@ pub(super) fn check_constraints(table: &Table) -> Result<()> {
                     detail,
                 );
             };
-            if index
-                .parts()
-                .all(|(source, _)| source.column().map(usize::from) != Some(position))
-            {
+            if !index.parts().enumerate().any(|(part, (source, _))| {
+                source.column().map(usize::from) == Some(position) && compares_equal(part)
+            }) {
                 let column = &table.schema.columns()[position].name;
                 let detail = format!(
-                    "{kind} constraint on table \"{name}\" lacks column \"{column}\" which is part of the partition key."
+                    "{kind} constraint on table \"{name}\" lacks column \"{column}\" which is part of the partition key{}.",
+                    operators.map_or("", |_| ", with the operator =")
                 );
                 return refused(
                     "unique constraint on partitioned table must include all partitioning columns",
