@@ -1,7 +1,9 @@
 """The real ``pg_dump`` and ``pg_restore`` move a database to PostgreSQL and back."""
 
 import re
+import subprocess
 from decimal import Decimal
+from pathlib import Path
 from typing import Annotated
 
 import psycopg
@@ -9,7 +11,8 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import col
-from tests.server.twins import twins_of
+from tests.server.twins import SHOP, twins_of
+from tests.sql import postgres
 
 RELATIONS = ["customer", 'sales."Order"', "log", "parts", "contents", "happy", "sales.totals", "everything", "annals"]
 # They take the next value of each sequence, and meet each kind of constraint.
@@ -89,6 +92,20 @@ def test_a_dump_with_statistics_moves_in_both_directions(twins, move):
         moved = move(url, side, "plain", "--statistics")
         assert twins.query(moved, "SELECT count(*) FROM t") == [(50,)]
     assert twins.query(moved, "SELECT n_distinct FROM pg_stats WHERE attname = 'odd'") == [(2,)]
+
+
+def test_a_dump_of_postgresql_15_restores_here(twins):
+    programs = Path("/usr/lib/postgresql/15/bin")
+    if not (programs / "initdb").exists():
+        pytest.skip("Debian's PostgreSQL 15 is not installed")
+    with postgres.running_server(programs) as old:
+        old.create_superuser("admin")
+        source, target = old.url("postgres", "admin"), twins.new_database("ours")
+        twins.psql(source, "--command", "CREATE ROLE clerk", "--file", SHOP)
+        dump = subprocess.check_output([programs / "pg_dump", source], text=True)
+        twins.psql(target, input=dump)
+        for statement in [*(f"SELECT * FROM {name} ORDER BY 1" for name in RELATIONS), *CHANGES]:
+            assert twins.query(target, statement) == twins.query(source, statement), statement
 
 
 def test_a_dump_restores_here_too(twins, move):

@@ -62,6 +62,12 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
         .chain(directory.operations(RoutineKind::Operator))
         .chain(directory.operations(RoutineKind::Cast))
         .for_each(|of| all.add_routine(of));
+    for object in directory.own_objects() {
+        let dictionaries = object.search_mapping().iter().flatten();
+        for oid in dictionaries.filter(|oid| directory.objects.get(**oid).is_some()) {
+            all.add((PG_TS_CONFIG, object.oid, 0), (PG_TS_DICT, *oid, 0), NORMAL);
+        }
+    }
     all.add_triggers();
     all.add_extensions();
     all.found.sort_unstable();
