@@ -819,3 +819,15 @@ def test_a_session_reads_the_past(served):
         assert ask(connection, "select count(*) from t") == [(0,)]
         ask(connection, "set aurora_read_at = default")
         assert ask(connection, "select count(*) from t") == [(1,)]
+
+
+def test_a_domain_holds_whose_function_asks_for_the_user(db):
+    body = "BEGIN RETURN name = current_user; END"
+    db.sql(f"CREATE FUNCTION is_own(name text) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS '{body}'")
+    db.sql("CREATE DOMAIN own_name AS text CHECK (is_own(VALUE))")
+    db.sql("CREATE TABLE named (name own_name)")
+    with db.sql_session(dialect="mysql") as session:
+        session.sql("insert into named values ('admin')")
+        for statement in ("insert into named values ('ann')", "update named set name = 'ann'"):
+            with pytest.raises(au.AuroraError, match="own_name_check"):
+                session.sql(statement)

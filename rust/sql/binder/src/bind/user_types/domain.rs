@@ -198,7 +198,9 @@ impl Binder<'_> {
         let may_vary = |part: &Expr| part.own_volatility() != Volatility::Immutable;
         let mut rules = self.rules(&own, declared)?;
         rules.retain(|rule| {
-            (rule.check).is_some_and(|check| !check.is_valid || rule.holds.contains(&may_vary))
+            // A function that may ask for the session has no check, whatever it declares.
+            let may_lack_check = rule.holds.contains(&may_vary) || rule.holds.has_routine();
+            (rule.check).is_some_and(|check| !check.is_valid || may_lack_check)
         });
         if rules.is_empty() {
             return Ok(value);

@@ -25,20 +25,29 @@ impl Object {
 
     /// Whether this is a routine whose body may ask who the current user is.
     pub fn may_ask_for_user(&self) -> bool {
-        self.has_word(&["current_user", "current_role", "user"])
-    }
-
-    /// Whether it may ask for anything else of its session either, also in a statement that it builds.
-    pub fn may_ask_for_session(&self) -> bool {
-        self.may_ask_for_user()
-            || self.has_word(&["session_user", "system_user", "current_setting", "execute"])
-    }
-
-    fn has_word(&self, words: &[&str]) -> bool {
         let is_separator = |letter: char| !letter.is_alphanumeric() && letter != '_';
-        let is_wanted = |word: &str| words.iter().any(|name| word.eq_ignore_ascii_case(name));
+        let asks = |word: &str| {
+            let names = ["current_user", "current_role", "user"];
+            names.iter().any(|name| word.eq_ignore_ascii_case(name))
+        };
         self.as_routine()
-            .is_some_and(|of| of.source.split(is_separator).any(is_wanted))
+            .is_some_and(|of| of.source.split(is_separator).any(asks))
+    }
+
+    /// Whether this is a routine whose code, outside literals and comments, asks for its session or builds a statement.
+    pub fn may_ask_for_session(&self) -> bool {
+        const WORDS: [&str; 7] = [
+            "current_role",
+            "current_setting",
+            "current_user",
+            "execute",
+            "session_user",
+            "system_user",
+            "user",
+        ];
+        let asks = |name: &String| WORDS.iter().any(|word| name.eq_ignore_ascii_case(word));
+        self.as_routine()
+            .is_some_and(|of| all_names(&of.source).iter().flatten().any(asks))
     }
 
     /// Whether this is a routine whose body may have the name of another object in a literal.
