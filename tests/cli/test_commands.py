@@ -121,13 +121,13 @@ def test_every_command_has_help_with_examples(capsys):
         assert f"examples:\n  aurora-engine {name} " in capsys.readouterr().out
 
 
-def test_a_snapshot_wins_over_an_lsn_and_a_backtrack_keeps_the_password(cluster_dir, tmp_path, run):
+def test_a_prefix_names_a_snapshot_and_a_backtrack_keeps_the_password(cluster_dir, tmp_path, run):
     with au.open(cluster_dir) as db:
         create(db)
         db.snapshot("1")
         db.sql("ALTER ROLE admin PASSWORD 'later'")
-    assert ids(run("clone", cluster_dir, tmp_path / "then", "--at", "1")["path"]) == [1]
-    assert main(["backtrack", str(cluster_dir), "1"]) == 0
+    assert ids(run("clone", cluster_dir, tmp_path / "then", "--at", "snapshot:1")["path"]) == [1]
+    assert main(["backtrack", str(cluster_dir), "snapshot:1"]) == 0
     with au.open(cluster_dir) as db:
         assert db.sql("SELECT rolpassword IS NOT NULL FROM pg_authid WHERE rolname = 'admin'").to_list() == [(True,)]
 

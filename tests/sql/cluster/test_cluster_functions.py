@@ -69,11 +69,10 @@ def test_a_failover_changes_the_roles():
             run(db, "SELECT aurora_failover('nobody')")
 
 
-@pytest.mark.parametrize("name", ["{lsn}", "2026-12-29", "2026-12-29-before"])
-def test_a_snapshot_wins_over_an_lsn_or_a_time_with_its_text(name):
+@pytest.mark.parametrize("name", ["999999999999", "2026-12-29", "2026-12-29-before"])
+def test_a_snapshot_wins_over_a_future_lsn_or_a_time_with_its_text(name):
     with au.open(memory=True) as db, db.sql_session() as session:
         db.sql("CREATE TABLE t (a int)")
-        name = name.format(lsn=db.vdl)
         run(db, "INSERT INTO t VALUES (1)", f"SELECT aurora_snapshot('{name}')", "INSERT INTO t VALUES (2)")
         assert run(session, f"SET aurora_read_at = '{name}'", "TABLE t") == [(1,)]
         assert run(db, f"SELECT aurora_backtrack('{name}')", "TABLE t") == [(1,)]
