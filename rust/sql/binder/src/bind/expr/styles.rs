@@ -2,9 +2,7 @@
 //!
 //! A statement is read in its session's styles. A stored text is read in the default styles, in which it was written.
 
-use aurora_datum::{
-    Context, Datum, Error, Function, Result, Styles, Type, Zone, with_session_zone,
-};
+use aurora_datum::{Context, Datum, Function, Result, Styles, Type, Zone, with_session_zone};
 use aurora_sql_plan::{Expr, ExprKind};
 
 use crate::bind::Binder;
@@ -42,32 +40,25 @@ impl Binder<'_> {
 
     /// The function for a call. If an argument may name a zone that the session redefines, it is a stable one, so that
     /// nothing computes it without the session, or reads its result from an index.
+    /// What a table stores keeps the usual meaning, which is the same for every writer.
     pub(crate) fn for_zone_name(
         &self,
         function: &'static Function,
         arguments: &[Expr],
-    ) -> Result<&'static Function> {
+    ) -> &'static Function {
         let (Some(names), Some((position, stable))) = (
             self.names.or(self.routines.names),
             with_session_zone(function),
         ) else {
-            return Ok(function);
+            return function;
         };
         let zone = &names.path.zone;
-        let is_stored = self.is_for_table() && self.level.clause != Clause::Default;
-        match &arguments[position].kind {
-            ExprKind::Constant(Datum::Text(name)) if zone.redefines(name) && is_stored => {
-                let what = format!(
-                    "storing \"{name}\", which has a meaning of its own in time zone {}, in a definition",
-                    zone.name()
-                );
-                Err(Error::unsupported(what)
-                    .with_hint("name the zone in full, or set the time zone to UTC"))
-            }
-            ExprKind::Constant(Datum::Text(name)) if zone.redefines(name) => Ok(stable),
-            ExprKind::Constant(_) => Ok(function),
-            _ if !is_stored && zone.redefines_any() => Ok(stable),
-            _ => Ok(function),
-        }
+        let may_differ = match &arguments[position].kind {
+            _ if self.is_for_table() && self.level.clause != Clause::Default => false,
+            ExprKind::Constant(Datum::Text(name)) => zone.redefines(name),
+            ExprKind::Constant(_) => false,
+            _ => zone.redefines_any(),
+        };
+        if may_differ { stable } else { function }
     }
 }

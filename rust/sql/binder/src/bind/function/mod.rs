@@ -263,7 +263,7 @@ impl Binder<'_> {
 
     fn resolved_call(&mut self, resolved: &Resolved, arguments: Vec<Expr>) -> Result<Expr> {
         let (function, arguments) = self.configured_call(resolved, arguments)?;
-        let function = self.for_zone_name(function, &arguments)?;
+        let function = self.for_zone_name(function, &arguments);
         self.collated_call(function, arguments, resolved.result)
     }
 
