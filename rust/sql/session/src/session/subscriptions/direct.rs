@@ -29,7 +29,7 @@ fn update(
     values: &[(u16, Value)],
 ) -> Attempt<bool> {
     let bytes = values.iter().map(|(_, value)| value.heap_bytes());
-    if !values.is_empty() && table.indexes.is_empty() && bytes.sum::<usize>() < WIDE_ROW_BYTES {
+    if table.indexes.is_empty() && bytes.sum::<usize>() < WIDE_ROW_BYTES {
         return engine.update_row(txn, table, key, values.to_vec());
     }
     let how = (LockMode::Update, LockWaitPolicy::Wait);
@@ -44,14 +44,8 @@ fn update(
             changes.push((*at, value.clone()));
         }
     }
-    if changes.is_empty() {
-        // The consumers of the change log still learn of the update.
-        changes.extend(values.first().cloned());
-    }
-    match changes.is_empty() {
-        true => Ok(true),
-        false => engine.update_row(txn, table, key, changes),
-    }
+    // Also without changes, so that the consumers of slots learn of the update.
+    engine.update_row(txn, table, key, changes)
 }
 
 impl Subscriber {
