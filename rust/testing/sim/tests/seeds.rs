@@ -620,13 +620,17 @@ fn one_seed_is_one_history() {
 #[test]
 fn copies_discard_unused_groups() {
     let mut runs = scripted("unused_group.txt", 0..SEEDS_MAX).map(run);
-    let is_seen = runs.any(|report| report.vacated > 0);
-    assert!(is_seen, "no page was found given up");
+    let is_seen = runs.any(|report| report.unreached_step.is_none() && report.vacated > 0);
+    assert!(is_seen, "no run has released a group and given up a page");
 }
 
 #[test]
 fn repairs_in_one_process_back_off_and_give_up_timelines() {
-    for name in ["failed_transfer.txt", "last_holder_is_corrupt.txt"] {
+    for name in [
+        "failed_transfer.txt",
+        "last_holder_is_corrupt.txt",
+        "last_holding_disk_is_corrupt.txt",
+    ] {
         let mut runs = scripted(name, 0..SEEDS_MAX).map(run);
         assert!(runs.any(|it| it.unreached_step.is_none()), "{name}");
     }

@@ -9,28 +9,40 @@ use crate::simulation::messages::page_bytes;
 
 /// A leaky bucket that checks the repair rate limit. Transferred bytes fill it, and it drains at the budgeted rate, so
 /// the limit is checked over every time interval.
-#[derive(Debug, Default)]
-pub(super) struct LeakyBucket {
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LeakyBucket {
     bytes: u64,
 }
 
 impl LeakyBucket {
     /// A tick has passed.
-    pub(super) fn drain(&mut self, budget: u64) {
+    pub(crate) fn drain(&mut self, budget: u64) {
         self.bytes = self.bytes.saturating_sub(budget);
+    }
+
+    /// Pages were transferred.
+    pub(crate) fn fill(&mut self, bytes: u64) {
+        self.bytes += bytes;
+    }
+
+    /// Checks that the earlier transfers have left room in the budget for another.
+    pub(crate) fn check(self, budget: u64) -> Result<(), String> {
+        match self.bytes {
+            bytes if bytes < budget => Ok(()),
+            bytes => Err(format!(
+                "repairs: over budget, {bytes} bytes ahead of {budget} a tick"
+            )),
+        }
     }
 }
 
 impl Simulation {
     /// Checks that the earlier transfers of pages had left room in the budget for this one.
     pub(super) fn check_budget(&mut self, answer: &ToNode) {
-        let (bytes, budget) = (self.managed.meter.bytes, self.config.repair_bytes);
-        self.managed.meter.bytes += page_bytes(answer.data().1);
-        if bytes >= budget {
-            self.fail(format!(
-                "repairs: over budget, {bytes} bytes ahead of {budget} a tick"
-            ));
+        if let Err(what) = self.managed.meter.check(self.config.repair_bytes) {
+            self.fail(what);
         }
+        self.managed.meter.fill(page_bytes(answer.data().1));
     }
 
     /// Updates the coverage counters for a message that a peer sends to the node `to`.

@@ -16,7 +16,7 @@
 
 mod check_moves;
 mod check_rebuilds;
-mod check_repairs;
+pub(crate) mod check_repairs;
 mod check_zones;
 mod disks;
 mod growth;

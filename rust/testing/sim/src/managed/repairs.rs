@@ -25,17 +25,28 @@ pub(super) struct Repairs {
 impl Simulation {
     /// Gives a message to its node, unless it asks for pages and must wait for the limit.
     pub(crate) fn on_node_message(&mut self, node: NodeId, from: Caller, message: ToNode) {
-        let copy = match message {
-            ToNode::Ask { asker, ask, resume } if resume.is_some() => Some((asker, ask)),
-            _ => None,
-        };
-        let Some((asker, ask)) = copy.filter(|_| self.config.kind.is_managed()) else {
+        if !self.note_request_for_pages(&message) {
             return self.deliver_to_node(node, from, message, |_| {});
-        };
-        let (repairs, groups) = (&mut self.managed.repairs, self.meta.latest().pgs.len());
-        (repairs.unfinished.entry((ask.pg, asker))).or_insert((ask, groups));
-        if let Some(message) = repairs.limit.admit((node, from), message) {
+        }
+        if let Some(message) = self.managed.repairs.limit.admit((node, from), message) {
             self.give_pages((node, from), message);
+        }
+    }
+
+    /// Returns whether this is a managed run's request for pages. Its copy then counts as unfinished.
+    pub(crate) fn note_request_for_pages(&mut self, message: &ToNode) -> bool {
+        match *message {
+            ToNode::Ask {
+                asker,
+                ask,
+                resume: Some(_),
+            } if self.config.kind.is_managed() => {
+                let groups = self.meta.latest().pgs.len();
+                let copy = self.managed.repairs.unfinished.entry((ask.pg, asker));
+                copy.or_insert((ask, groups));
+                true
+            }
+            _ => false,
         }
     }
 
@@ -104,7 +115,7 @@ impl Simulation {
     }
 
     /// Grows the volume during a repair and then kills the writer. Repairs are too short for random faults to do both.
-    fn disturb_repairs(&mut self) {
+    pub(crate) fn disturb_repairs(&mut self) {
         if !self.config.kind.is_embedded() || self.ending {
             return;
         }

@@ -373,6 +373,7 @@ impl Simulation {
                 .insert(page, self.model.content(page, vdl, &history));
         }
         self.note(format_args!("{id} opens at {vdl}: {history}"));
+        self.drop_unnamed_copies();
         self.check_nothing_lost();
         self.check_quorum_of_opening(vdl);
         self.open_session(id);

@@ -152,7 +152,7 @@ impl Simulation {
         let from = self.caller(self.newest_instance());
         self.gossip(machine, from);
         for id in self.machines[machine].ids {
-            self.repair_corruption(id, from);
+            self.repair_corruption(id);
         }
         if !self.machines[machine].up {
             return;

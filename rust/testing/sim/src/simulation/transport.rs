@@ -77,6 +77,7 @@ impl Simulation {
             }
             self.trace.sent_to_node(&message);
             self.count_transfer(node, &message);
+            self.note_request_for_pages(&message);
             let mut outcome = Ok(Vec::new());
             self.deliver_to_node(node, from, message, |outs| {
                 let next = outs.extract_if(.., |out| matches!(out, Out::Peer { .. }));

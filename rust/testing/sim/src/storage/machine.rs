@@ -315,6 +315,9 @@ impl Machine {
                 None => notes.push(format!("{} is lost", info.id)),
             }
         }
+        for node in self.nodes.values().filter(|_| manifest.is_spread()) {
+            node.note_absent_groups(manifest);
+        }
         // A copy that has moved away owes nothing.
         let is_held = |id, pg| manifest.membership(pg).is_some_and(|it| it.holds(id));
         self.acked.retain(|(id, pg), _| is_held(*id, *pg));

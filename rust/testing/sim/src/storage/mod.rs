@@ -1,7 +1,7 @@
 //! Drives the storage nodes of `aurora-node` on machines with a faulty disk.
 
 pub mod blobs;
-mod gossip;
+pub(crate) mod gossip;
 pub mod machine;
 mod observe;
 pub(crate) mod repair;

@@ -48,8 +48,15 @@ impl Machine {
                 wal.shrink().map_err(|error| error.to_string())?;
             }
         }
-        for node in self.nodes.values_mut().filter(|_| manifest.is_spread()) {
-            node.leave_groups(manifest);
+        // One of several machines may have missed a move, so it looks for stale copies as a storage server does.
+        if self.config.machines > 1 && manifest.is_spread() {
+            let mut has_left = false;
+            for node in self.nodes.values_mut() {
+                has_left |= node.leave_groups(manifest);
+            }
+            if has_left {
+                self.flush()?;
+            }
         }
         let mut rng = Rng::new(self.config.seed ^ self.disk.operations());
         let turn_bytes = *rng.pick(&[1 << 10, 8 << 10, 32 << 10]);

@@ -8,7 +8,6 @@ use std::time::Duration;
 use aurora_coordinator::catch_up::CatchUps;
 use aurora_coordinator::servers::{self, Outbox, Refusal, VolumeRecovery};
 use aurora_coordinator::{ManifestWriter, Rebalancer, Roster, Send, Shrinker, TailTrim, Written};
-use aurora_node::policy::Budget;
 use aurora_node::{Caller, Reply, ToNode};
 use aurora_page::Lsn;
 use aurora_proto::{Ack, Manifest, NodeId, Plan, Writer, WriterStart};
@@ -17,6 +16,7 @@ use parking_lot::MutexGuard;
 
 use crate::env::meta::MetaLink;
 use crate::env::net::InstanceId;
+use crate::storage::gossip::Pace;
 use crate::writer::random_mtrs::LatestPages;
 use crate::writer::servers::Watch;
 use crate::writer::volume::SimVolume;
@@ -58,8 +58,8 @@ pub struct Writing {
     pub shrinker: Shrinker,
     /// The copies that catch up, if the nodes are in its process.
     pub catch_ups: Rc<CatchUps>,
-    /// What those may still copy, and the time on their clock.
-    pub repairs: (Budget, Duration),
+    /// How fast those may go.
+    pub(crate) repairs: Pace,
     /// The number of MTRs appended without an engine.
     pub appended: u64,
 }

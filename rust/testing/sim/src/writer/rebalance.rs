@@ -70,8 +70,10 @@ impl Groups for MembershipDriver<'_> {
     }
 
     fn create_copy(&mut self, pg: PgId, node: NodeId) -> Result<(), ()> {
-        // A late message, or a writer that died during a move, may have left a copy.
-        self.sim.drop_copy(pg, node);
+        // One of several machines may have missed the move of an earlier copy, and not have noticed it yet.
+        if self.sim.machines.len() > 1 {
+            self.sim.drop_copy(pg, node);
+        }
         let home = self.sim.home[&node];
         let target = self.sim.machines[home].alive(node).ok_or(())?;
         target.copy(pg);
@@ -342,6 +344,23 @@ impl Simulation {
             Rc::make_mut(&mut manifest).pgs[step.pg.0 as usize] = step.next.clone();
         }
         manifest
+    }
+
+    /// An embedded cluster's open restores only the copies that the manifest names. The nodes of a single machine may
+    /// outlive their writer here, so they drop the others when the next one has opened the volume.
+    pub(crate) fn drop_unnamed_copies(&mut self) {
+        let [machine] = &self.machines[..] else {
+            return;
+        };
+        let (manifest, mut unnamed) = (self.manifest_with_newcomers(), Vec::new());
+        for (id, node) in &machine.nodes {
+            let is_elsewhere =
+                |pg: &&PgId| manifest.membership(**pg).is_some_and(|it| !it.holds(*id));
+            unnamed.extend(node.copies.keys().filter(is_elsewhere).map(|pg| (*pg, *id)));
+        }
+        for (pg, node) in unnamed {
+            self.drop_copy(pg, node);
+        }
     }
 
     fn drop_copy(&mut self, pg: PgId, node: NodeId) {
