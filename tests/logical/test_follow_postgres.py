@@ -162,6 +162,39 @@ def test_a_fence_lets_the_last_write_arrive_and_refuses_all_later_ones(source, d
     assert source.sql("TABLE pg_trigger") == query("SELECT * FROM pg_trigger") == []
 
 
+def test_a_fence_does_not_wait_for_ever_for_a_transaction_in_another_database(source, db, monkeypatch):
+    source.sql("CREATE TABLE t (id int PRIMARY KEY)")
+    db.follow_postgres(source.url)
+    close_tables = fencing.close_tables
+    with source.server.connect() as elsewhere:
+
+        def close_beside_a_writer(subscription: Subscription) -> bool:
+            has_closed = close_tables(subscription)
+            elsewhere.execute("BEGIN; SELECT pg_current_xact_id()")
+            monkeypatch.setattr(fencing, "WRITERS_WAIT", "10ms")
+            return has_closed
+
+        monkeypatch.setattr(fencing, "close_tables", close_beside_a_writer)
+        with pytest.raises(ReplicationStopped, match="has not ended within 10ms"):
+            db.promote(fence_source=True)
+    source.sql("INSERT INTO t VALUES (1)")
+    assert_equal(source, query_of(db, source.name), "t")
+
+
+def test_a_source_that_subscribes_cannot_be_fenced(source, db):
+    source.sql("CREATE TABLE t (id int PRIMARY KEY)")
+    db.follow_postgres(source.url)
+    nowhere = f"CONNECTION '{source.server.url('missing')}' PUBLICATION p WITH (connect = false)"
+    source.sql(f"CREATE SUBSCRIPTION inbound {nowhere}; ALTER SUBSCRIPTION inbound ENABLE")
+    try:
+        with pytest.raises(ReplicationStopped, match="ALTER SUBSCRIPTION inbound DISABLE"):
+            db.promote(fence_source=True)
+    finally:
+        source.sql("ALTER SUBSCRIPTION inbound DISABLE; ALTER SUBSCRIPTION inbound SET (slot_name = NONE)")
+        source.sql("DROP SUBSCRIPTION inbound")
+    source.sql("INSERT INTO t VALUES (1)")
+
+
 def test_a_promotion_that_fails_removes_its_fence(source, db, monkeypatch):
     source.sql("CREATE TABLE t (id int PRIMARY KEY)")
     db.follow_postgres(source.url)

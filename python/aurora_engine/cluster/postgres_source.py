@@ -202,13 +202,13 @@ class PostgresFollowing(MySqlFollowing):
             self._catch_up(subscription)
             return comparison.compare(subscription, bar)
 
-    def _catch_up(self, subscription: Subscription) -> list[str]:
+    def _catch_up(self, subscription: Subscription, wait_max: str | None = None) -> list[str]:
         """Waits until the follower has the source's present rows and schema. Returns what it cannot hold."""
         # A new follower begins with a look at the schema, and forgets the pause after an error.
         errors = dict.fromkeys((state.APPLY_ERROR, state.LINK_ERROR))
         subscription.update({state.RUN: new_run(), **errors}, {state.RUN: subscription.read().get(state.RUN, "")})
         while True:
-            with source.snapshot(subscription.connect) as taken, taken.link() as link:
+            with source.snapshot(subscription.connect, wait_max) as taken, taken.link() as link:
                 wanted, faults = mirror.wanted_schema(link)
             heard_at = time.monotonic()
             while state.parse_lsn((entries := self._running(subscription).read())[state.POSITION]) < taken.lsn or (
@@ -242,8 +242,8 @@ class PostgresFollowing(MySqlFollowing):
         self._catch_up(subscription)
         return before[0] if look() == before else None
 
-    def _catch_up_whole(self, subscription: Subscription) -> None:
-        if faults := self._catch_up(subscription):
+    def _catch_up_whole(self, subscription: Subscription, wait_max: str | None = None) -> None:
+        if faults := self._catch_up(subscription, wait_max):
             lines = "".join(f"\n- {fault}" for fault in faults)
             raise ReplicationStopped(f"the cluster lacks parts of its source, {_NOT_PROMOTED}:{lines}", position=None)
 
@@ -254,10 +254,10 @@ class PostgresFollowing(MySqlFollowing):
         if fence_source:
             with fencing.fence(subscription):
                 fencing.close_tables(subscription)
-                self._catch_up_whole(subscription)
+                self._catch_up_whole(subscription, fencing.WRITERS_WAIT)
                 # A table may have been created meanwhile.
                 while fencing.close_tables(subscription):
-                    self._catch_up_whole(subscription)
+                    self._catch_up_whole(subscription, fencing.WRITERS_WAIT)
                 with source.connection(subscription.connect) as link:
                     return mirror.read_sequences(link)
         if (sequences := self._await_quiet(subscription)) is None:
@@ -304,8 +304,13 @@ class PostgresFollowing(MySqlFollowing):
         elif fence_source and entries.get(state.PHASE) != state.ENDING:
             message = "only a mirror that catches up can fence its source; leave out fence_source (--fence-source)"
             raise InvalidOption(message, option="fence_source", expected="False", got=True)
-        with changing_cluster(self, "failover", "promote cluster"):
-            return self._end_mirror(subscription, sequences)
+        try:
+            with changing_cluster(self, "failover", "promote cluster"):
+                return self._end_mirror(subscription, sequences)
+        except BaseException as error:
+            if fence_source:
+                error.add_note("The source is still fenced. Promote again to finish.")
+            raise
 
     promote.__doc__ = MySqlFollowing.promote.__doc__
 

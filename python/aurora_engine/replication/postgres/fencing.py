@@ -10,16 +10,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from aurora_engine.exceptions import AuroraError
+from aurora_engine.exceptions import AuroraError, ReplicationStopped, SqlError
 from aurora_engine.replication.postgres import source
 from aurora_engine.replication.postgres.catalog import RELATIONS
 from aurora_engine.replication.postgres.source import Database, literal, rows
 from aurora_engine.replication.postgres.subscription import Subscription
 
-_WRITERS_WAIT = "1min"
-"""Only other writers queue behind the lock for a new trigger."""
+WRITERS_WAIT = "1min"
+"""How long the source's other writers may be kept out while a promotion waits for one transaction."""
 _READERS_WAIT = "2s"
 """Readers too queue behind the lock that dropping one takes."""
+_LOCK_NOT_AVAILABLE = "55P03"
 
 
 def remedy(name: str) -> str:
@@ -33,10 +34,26 @@ def _define(link: Database, name: str, action: str) -> None:
 
 
 @contextmanager
+def _explaining_timeouts() -> Iterator[None]:
+    try:
+        yield
+    except SqlError as error:
+        if error.sqlstate != _LOCK_NOT_AVAILABLE:
+            raise
+        fault = f"a transaction at the source has not ended within {WRITERS_WAIT}, so the cluster was not promoted"
+        raise ReplicationStopped(f"{fault}; end it, and promote again", position=None) from error
+
+
+@contextmanager
 def fence(subscription: Subscription) -> Iterator[None]:
     """Creates the function for ``close_tables``. If the block fails, the source takes writes again."""
     name = subscription.slot or ""
     with source.connection(subscription.connect) as link:
+        here = "subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())"
+        if inbound := rows(link, f"SELECT quote_ident(subname) FROM pg_subscription WHERE subenabled AND {here}"):
+            # Its workers fire no statement triggers.
+            fault = "a fence cannot stop the writes of the source's own subscription"
+            raise ReplicationStopped(f"{fault}; run there: ALTER SUBSCRIPTION {inbound[0][0]} DISABLE", position=None)
         # Whoever owns the schema could replace the function, which every writer runs.
         own = f"SELECT 1 FROM pg_namespace WHERE nspname = '{name}' AND pg_get_userbyid(nspowner) = current_user"
         if not rows(link, own):
@@ -45,7 +62,8 @@ def fence(subscription: Subscription) -> Iterator[None]:
         hint = literal(f"To write here again, run: {remedy(name)}")
         _define(link, name, f"RAISE read_only_sql_transaction USING MESSAGE = '{message}', HINT = {hint}")
     try:
-        yield
+        with _explaining_timeouts():
+            yield
     except BaseException as error:
         try:
             with source.connection(subscription.connect) as link:
@@ -64,7 +82,7 @@ def close_tables(subscription: Subscription) -> bool:
     text = f"""SELECT c.oid::regclass FROM {RELATIONS} WHERE c.relkind IN ('r', 'p')
         AND c.oid NOT IN (SELECT tgrelid FROM pg_trigger WHERE tgname = '{name}') ORDER BY c.oid"""
     with source.connection(subscription.connect) as link:
-        link.query(f"SET lock_timeout = '{_WRITERS_WAIT}'")
+        link.query(f"SET lock_timeout = '{WRITERS_WAIT}'")
         # With one lock at a time, it cannot be a part of a deadlock.
         for (table,) in (tables := rows(link, text)):
             link.query(

@@ -83,12 +83,14 @@ class Snapshot:
 
 
 @contextmanager
-def snapshot(connect: Connect) -> Iterator[Snapshot]:
-    """Takes a snapshot, once the source's open transactions have ended.
+def snapshot(connect: Connect, wait_max: str | None = None) -> Iterator[Snapshot]:
+    """Takes a snapshot, once the source's open transactions have ended. Each gets the time ``wait_max``, if there is one.
 
     Only a new slot tells the position of a snapshot. This one is temporary, so it goes with its connection.
     """
     with connection(connect, replicates=True) as link:
+        if wait_max is not None:
+            link.query(f"SET lock_timeout = '{wait_max}'")
         slot = f"aurora_copy_{secrets.token_hex(8)}"
         created = link.query(f"CREATE_REPLICATION_SLOT {slot} TEMPORARY LOGICAL pgoutput (SNAPSHOT 'export')")
         _, position, name, _ = cast("list[str]", created[0])
