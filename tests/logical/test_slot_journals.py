@@ -153,6 +153,17 @@ def test_a_transaction_that_has_not_written_is_sent_whole(served: Running) -> No
         assert brief(sql) == [message, "INSERT: id:2 n:2", "DELETE: id:2"]
 
 
+def test_a_backtrack_to_before_the_first_slot_keeps_the_order(served: Running) -> None:
+    served.db.enable_change_log()
+    served.db.sql("INSERT INTO t VALUES (1, 1)")
+    served.db.snapshot("before")
+    served.db.sql("SELECT pg_create_logical_replication_slot('feed', 'test_decoding')")
+    served.db.backtrack("before")
+    with served.connect() as sql:
+        sql.execute("INSERT INTO t VALUES (2, 2); DELETE FROM t WHERE id = 2")
+        assert brief(sql) == ["INSERT: id:2 n:2", "DELETE: id:2"]
+
+
 @pytest.mark.parametrize(
     ("statement", "repeats"),
     [

@@ -5,11 +5,12 @@ use std::cell::OnceCell;
 
 use aurora_datum::custom::lsn_text;
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{LogEntry, LogEvent, LogStep, RowImages};
+use aurora_engine::{LogEntry, LogEvent, LogStep, Order, RowImages};
 use aurora_session::{ChangeReader, LoadCursor, OBJECTS_TABLE};
 use aurora_sql_catalog::error::OrSql;
 
 use super::history::{History, changed_object};
+use super::journals::order_in;
 use super::lsn::{end_lsn, is_end};
 use super::messages::{BACKTRACK_MARK, Note};
 use super::plugins::{self, Commit, Output, Plugin, PluginOption, Sink};
@@ -51,7 +52,9 @@ impl<'a> Decoder<'a> {
         }
         let reader = reader_after(&slots.db, slots.host, slot.hold.position)
             .map_err(|error| Loss::of(&error).map_or(error, |loss| loss.error(slot.name())))?;
-        if start > end_lsn(reader.bounds().last + 1) {
+        if order_in(&*slots.view()?, slots.host)? != Some(Order::Required) {
+            return Err(Loss::Removed.error(slot.name()));
+        } else if start > end_lsn(reader.bounds().last + 1) {
             return Err(foreign_lsn(start));
         }
         Ok(Decoder {

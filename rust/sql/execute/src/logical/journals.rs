@@ -99,6 +99,11 @@ pub(super) fn require(db: &Database, host: &dyn Host, own: Option<u64>) -> Resul
     Ok(())
 }
 
+/// The same without a wait, after a backtrack. No transaction from before that can commit.
+pub(super) fn require_at_once(db: &Database, host: &dyn Host) -> Result<()> {
+    switch(db, host, &|_| Ok(Some(Order::Required))).map(drop)
+}
+
 /// Ends the journals if there is no slot.
 pub(super) fn end_if_unused(db: &Database, host: &dyn Host) -> Result<()> {
     let is_used = || SlotTable::for_change(db, host)?.has_rows();

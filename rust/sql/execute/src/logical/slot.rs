@@ -10,7 +10,6 @@ use aurora_sql_catalog::error::OrSql;
 use serde::{Deserialize, Serialize};
 
 use super::history::History;
-use super::messages::{BACKTRACK_MARK, Message, emit_alone};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Slot {
@@ -89,7 +88,7 @@ impl Slot {
         &self.hold.name
     }
 
-    fn of(row: &[Value]) -> Option<Slot> {
+    pub(super) fn of(row: &[Value]) -> Option<Slot> {
         let [name, cluster, position, limit, Value::Text(state)] = row else {
             return None;
         };
@@ -99,7 +98,7 @@ impl Slot {
         })
     }
 
-    fn row(&self) -> Vec<Value> {
+    pub(super) fn row(&self) -> Vec<Value> {
         vec![
             Value::Text(self.hold.name.clone()),
             Value::Text(self.hold.cluster.clone()),
@@ -220,44 +219,4 @@ pub fn drop_slots_of(database_oid: u32, txn: &Transaction, waiter: Via<'_>) -> R
         }
     }
     Ok(())
-}
-
-/// The slots just before a backtrack. It does not rewind them, because it cannot rewind their consumers.
-#[derive(Default, Serialize, Deserialize)]
-pub struct KeptSlots(Vec<Vec<Value>>);
-
-impl KeptSlots {
-    pub fn read(db: &Database, host: &dyn Host) -> Result<KeptSlots> {
-        Ok(KeptSlots(
-            SlotTable::all(db, host)?.iter().map(Slot::row).collect(),
-        ))
-    }
-
-    /// Replaces the rewound slots, and invalidates those whose position was undone.
-    pub fn restore(&self, db: &Database, host: &dyn Host) -> Result<()> {
-        let rewound = SlotTable::all(db, host)?;
-        if rewound.is_empty() && self.0.is_empty() {
-            return Ok(());
-        }
-        let table = SlotTable::for_change(db, host)?;
-        rewound
-            .iter()
-            .try_for_each(|slot| table.delete(slot.name()))?;
-        for mut slot in self.0.iter().filter_map(|row| Slot::of(row)) {
-            let is_off = || db.change_log(&|| false).is_ok_and(|log| log.is_none());
-            if loss_at(db, host, slot.hold.position)? == Some(Loss::Undone) || is_off() {
-                slot.hold.position = 0;
-            }
-            table.put(&slot)?;
-        }
-        table.commit()?;
-        // A consumer may have more than it has confirmed. The LSNs that were undone lie in the gap before this entry.
-        let mark = Message {
-            database: BACKTRACK_MARK,
-            is_transactional: false,
-            prefix: "",
-            content: &[],
-        };
-        emit_alone(db, host, mark)
-    }
 }
