@@ -230,3 +230,22 @@ def test_the_changes_of_a_subscription_have_its_origin(served: Running) -> None:
         lines = [data for (data,) in sql.execute(peek, ["feed", ["only-local", "on"]]) if b"INSERT" in data]
         assert lines == [b"table public.t: INSERT: id[integer]:3 n[integer]:3"]
         assert b"".join(message[:1] for message in published(sql, "p")) == b"BOICBOICBIC"
+
+
+def test_a_subscriber_passes_on_an_update_that_changes_nothing(served: Running) -> None:
+    schema = "CREATE TABLE link (a int, b int, PRIMARY KEY (a, b))"
+    with au.open(memory=True) as db, serving(db) as middle, middle.connect() as sql:
+        for statement in (schema, "INSERT INTO link VALUES (1, 2)", "CREATE PUBLICATION p FOR TABLE link"):
+            served.db.sql(statement)
+        sql.execute(schema)
+        sql.execute(f"CREATE SUBSCRIPTION s CONNECTION '{served.url()}' PUBLICATION p")
+        eventually(lambda: value(sql, "SELECT count(*) FROM link") == 1)
+        create_slot(sql)
+        served.db.sql("UPDATE link SET a = a")
+        served.db.sql("INSERT INTO link VALUES (3, 4)")
+        eventually(lambda: value(sql, "SELECT count(*) FROM link") == 2)
+        lines = sql.execute("SELECT data FROM pg_logical_slot_peek_changes('feed', NULL, NULL) WHERE data LIKE 'table%'")
+        assert lines.fetchall() == [
+            ("table public.link: UPDATE: a[integer]:1 b[integer]:2",),
+            ("table public.link: INSERT: a[integer]:3 b[integer]:4",),
+        ]
