@@ -519,6 +519,12 @@ impl Config {
         self.stages_commits() || Rng::new(self.seed ^ 0xc0b1).chance(333)
     }
 
+    /// The calls that the repair of a corrupt node makes before a round's time is up. With one, faults may fall between
+    /// any two steps.
+    pub(crate) fn repair_calls(&self) -> usize {
+        *Rng::new(self.seed ^ 0xca11).pick(&[1, 16])
+    }
+
     /// The sizes at which upkeep flushes.
     pub(crate) fn flush_limits(&self) -> FlushLimits {
         FlushLimits {

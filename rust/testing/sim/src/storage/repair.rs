@@ -8,13 +8,10 @@ use aurora_proto::NodeId;
 
 use crate::simulation::Simulation;
 
-/// The requests that a node may make in one round of upkeep.
-const CALLS_MAX: usize = 16;
-
 impl Simulation {
     /// Runs a node's repair. As in an embedded cluster, its requests are calls, whose outcome is known at once.
     pub(crate) fn repair_corruption(&mut self, id: NodeId) {
-        for _ in 0..CALLS_MAX {
+        for _ in 0..self.config.repair_calls() {
             let Some(request) = self.run_repair_round(id) else {
                 return;
             };
