@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from aurora_engine.exceptions import AuroraError, ReplicationStopped, SqlError
+from aurora_engine.exceptions import AuroraError, ReplicationStopped
 from aurora_engine.replication.postgres import source
 from aurora_engine.replication.postgres.catalog import RELATIONS
 from aurora_engine.replication.postgres.source import Database, literal, rows
@@ -20,7 +20,6 @@ WRITERS_WAIT = "1min"
 """How long the source's other writers may be kept out while a promotion waits for one transaction."""
 _READERS_WAIT = "2s"
 """Readers too queue behind the lock that dropping one takes."""
-_LOCK_NOT_AVAILABLE = "55P03"
 
 
 def remedy(name: str) -> str:
@@ -31,17 +30,6 @@ def remedy(name: str) -> str:
 def _define(link: Database, name: str, action: str) -> None:
     body = literal(f"BEGIN {action}; END")
     link.query(f"CREATE OR REPLACE FUNCTION {name}.refuse() RETURNS trigger LANGUAGE plpgsql AS {body}")
-
-
-@contextmanager
-def _explaining_timeouts() -> Iterator[None]:
-    try:
-        yield
-    except SqlError as error:
-        if error.sqlstate != _LOCK_NOT_AVAILABLE:
-            raise
-        fault = f"a transaction at the source has not ended within {WRITERS_WAIT}, so the cluster was not promoted"
-        raise ReplicationStopped(f"{fault}; end it, and promote again", position=None) from error
 
 
 @contextmanager
@@ -62,8 +50,7 @@ def fence(subscription: Subscription) -> Iterator[None]:
         hint = literal(f"To write here again, run: {remedy(name)}")
         _define(link, name, f"RAISE read_only_sql_transaction USING MESSAGE = '{message}', HINT = {hint}")
     try:
-        with _explaining_timeouts():
-            yield
+        yield
     except BaseException as error:
         try:
             with source.connection(subscription.connect) as link:
