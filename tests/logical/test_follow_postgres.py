@@ -175,7 +175,7 @@ def test_a_fence_does_not_wait_for_ever_for_a_transaction_in_another_database(so
             return has_closed
 
         monkeypatch.setattr(fencing, "close_tables", close_beside_a_writer)
-        with pytest.raises(ReplicationStopped, match="not promoted.*lock timeout"):
+        with pytest.raises(ReplicationStopped, match=r"not promoted.*lock timeout"):
             db.promote(fence_source=True)
     source.sql("INSERT INTO t VALUES (1)")
     assert_equal(source, query_of(db, source.name), "t")

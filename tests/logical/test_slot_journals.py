@@ -244,7 +244,9 @@ def test_a_subscriber_passes_on_an_update_that_changes_nothing(served: Running) 
         served.db.sql("UPDATE link SET a = a")
         served.db.sql("INSERT INTO link VALUES (3, 4)")
         eventually(lambda: value(sql, "SELECT count(*) FROM link") == 2)
-        lines = sql.execute("SELECT data FROM pg_logical_slot_peek_changes('feed', NULL, NULL) WHERE data LIKE 'table%'")
+        lines = sql.execute(
+            "SELECT data FROM pg_logical_slot_peek_changes('feed', NULL, NULL) WHERE data LIKE 'table%'"
+        )
         assert lines.fetchall() == [
             ("table public.link: UPDATE: a[integer]:1 b[integer]:2",),
             ("table public.link: INSERT: a[integer]:3 b[integer]:4",),

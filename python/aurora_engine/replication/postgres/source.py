@@ -84,7 +84,7 @@ class Snapshot:
 
 @contextmanager
 def snapshot(connect: Connect, wait_max: str | None = None) -> Iterator[Snapshot]:
-    """Takes a snapshot, once the source's open transactions have ended. Each gets the time ``wait_max``, if there is one.
+    """Takes a snapshot, once the source's open transactions have ended. It waits ``wait_max`` for each.
 
     Only a new slot tells the position of a snapshot. This one is temporary, so it goes with its connection.
     """
