@@ -3,6 +3,7 @@
 import contextlib
 import datetime as dt
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg
@@ -44,6 +45,23 @@ def sql(served: Running) -> Iterator[psycopg.Connection]:
 def await_idle(served: Running) -> None:
     with served.connect() as sql:
         eventually(lambda: not slot_column(sql, "active"))
+
+
+def test_sessions_that_create_slots_at_once_keep_them(served: Running) -> None:
+    """PostgreSQL's subscriber does so for its first copy."""
+
+    def churn(session: int) -> None:
+        with served.connect() as sql:
+            for number in range(40):
+                name = f"slot_{session}_{number}"
+                sql.execute("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", [name])
+                sql.execute("SELECT pg_replication_slot_advance(%s, pg_current_wal_lsn())", [name])
+                sql.execute("SELECT pg_drop_replication_slot(%s)", [name])
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(churn, range(4)))
+    with served.connect() as sql:
+        assert sql.execute("SELECT slot_name FROM pg_replication_slots").fetchall() == [("feed",)]
 
 
 def test_peek_get_advance_and_copy(sql: psycopg.Connection) -> None:

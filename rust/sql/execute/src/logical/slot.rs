@@ -98,6 +98,11 @@ impl Slot {
         })
     }
 
+    /// Whether rows have this slot exactly as it is.
+    pub(super) fn is_among(&self, rows: &[Slot]) -> bool {
+        (rows.iter()).any(|other| other.name() == self.name() && other.row() == self.row())
+    }
+
     pub(super) fn row(&self) -> Vec<Value> {
         vec![
             Value::Text(self.hold.name.clone()),
@@ -148,7 +153,7 @@ impl<'a> SlotTable<'a> {
         SlotTable::seen_by(view, Via(host))?.map_or(Ok(Vec::new()), |table| table.slots())
     }
 
-    fn slots(&self) -> Result<Vec<Slot>> {
+    pub fn slots(&self) -> Result<Vec<Slot>> {
         let mut slots = Vec::new();
         let visited = self
             .txn

@@ -125,7 +125,7 @@ impl Slots<'_> {
     /// The rows of the table, each with whether it is a slot and whether that is in use. A row stays behind when a
     /// backtrack undoes its database, when its cluster is cloned, and when the process of a temporary slot dies.
     fn rows(&self) -> Result<Vec<(Slot, bool, bool)>> {
-        let all = SlotTable::all(&self.db, self.host)?;
+        let mut all = SlotTable::all(&self.db, self.host)?;
         if all.is_empty() {
             return Ok(Vec::new());
         }
@@ -134,16 +134,25 @@ impl Slots<'_> {
             .db
             .call(Via(self.host), admin::LockEntries { tables })
             .or_sql()?;
+        let is_active = |slot: &Slot| {
+            let name = lock_name(slot.name());
+            (locks.iter()).any(|of| of.name.table == name && of.blockers.is_empty())
+        };
+        let unheld = all.iter().filter(|of| of.is_temporary && !is_active(of));
+        let unheld = Vec::from_iter(unheld.cloned());
+        if !unheld.is_empty() {
+            // A new slot is temporary at first. Its creator may have finished it, and let go, since the rows were read.
+            self.db.sync(Via(self.host)).or_sql()?;
+            all = SlotTable::all(&self.db, self.host)?;
+        }
         let (objects, cluster) = (self.objects()?, self.cluster_id()?);
         let judged = |slot: Slot| {
-            let name = lock_name(slot.name());
-            let is_active =
-                (locks.iter()).any(|of| of.name.table == name && of.blockers.is_empty());
+            let is_active = is_active(&slot);
             let exists = slot.hold.cluster == cluster
                 && objects
                     .databases()
                     .any(|of| of.oid == slot.history.database_oid)
-                && (is_active || !slot.is_temporary);
+                && !slot.is_among(&unheld);
             (slot, exists, is_active)
         };
         Ok(all.into_iter().map(judged).collect())
@@ -170,7 +179,7 @@ impl Slots<'_> {
             } else if let Some(holder) = self.lock(slot.name(), LockWaitPolicy::NoWait)? {
                 let table = SlotTable::for_change(&self.db, self.host)?;
                 // Someone may have created a slot of this name meanwhile.
-                if table.position_of(slot.name())? == Some(slot.hold.position) {
+                if slot.is_among(&table.slots()?) {
                     table.delete(slot.name())?;
                     table.commit()?;
                 }
