@@ -42,8 +42,9 @@ def test_what_an_earlier_release_would_misread_raises_the_level(tmp_path, statem
         assert run(db, f"SELECT {holds}") == [(True,)]
 
 
-def test_the_table_of_logical_messages_raises_the_level(tmp_path):
-    assert level_after(tmp_path, "SELECT pg_logical_emit_message(true, 'a', 'b')::text") == 17
+def test_a_slot_raises_the_level_and_a_message_without_one_does_not(tmp_path):
+    assert level_after(tmp_path / "message", "SELECT pg_logical_emit_message(true, 'a', 'b')::text") < 17
+    assert level_after(tmp_path / "slot", "SELECT pg_create_logical_replication_slot('a', 'pgoutput')::text") == 17
 
 
 def test_the_python_api_sees_virtual_columns_and_its_tables_have_named_constraints():
