@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import psycopg
 
 from benches.measure import in_turns
-from benches.peers.servers import Single, client_program, our_server, pgbench, transaction_rate
+from benches.peers.servers import Single, client_program, execute, our_server, pgbench, transaction_rate
 from benches.peers.sysbench import program
 from benches.queries import timed
 from benches.report import Budget
@@ -29,26 +29,20 @@ RECEIVE = ("--start", "--no-loop", "--fsync-interval=0", f"--file={os.devnull}")
 PGOUTPUT = ("--option=proto_version=1", "--option=publication_names=bank")
 
 
-def _run(url: str, statement: str) -> object:
-    with psycopg.connect(url, autocommit=True) as connection:
-        cursor = connection.execute(statement)
-        return cursor.fetchall()[0][0] if cursor.description else None
-
-
 def _publish(url: str, scale: int) -> None:
     pgbench(url, "--initialize", f"--scale={scale}")
-    _run(url, "create publication bank for all tables")
-    _run(url, "select pg_create_logical_replication_slot('bank', 'pgoutput')")
+    execute(url, "create publication bank for all tables")
+    execute(url, "select pg_create_logical_replication_slot('bank', 'pgoutput')")
 
 
 def _backlog(url: str, transactions: int) -> Callable[[], float]:
     """Commit the transactions, and return what measures the rate at which a copy of the slot sends them."""
     each = max(transactions // CLIENTS, 1)
     pgbench(url, "--no-vacuum", f"--client={CLIENTS}", "--jobs=2", f"--transactions={each}")
-    end = _run(url, "select pg_current_wal_lsn()::text")
+    end = execute(url, "select pg_current_wal_lsn()::text")
 
     def send() -> float:
-        _run(url, "select pg_copy_logical_replication_slot('bank', 'turn')")
+        execute(url, "select pg_copy_logical_replication_slot('bank', 'turn')")
         receive = partial(client_program, "pg_recvlogical", f"--dbname={url}", "--slot=turn")
         seconds = timed(lambda: receive(*RECEIVE, *PGOUTPUT, f"--endpos={end}"))
         with psycopg.connect(url, autocommit=True, replication="database", cursor_factory=psycopg.ClientCursor) as own:
@@ -81,7 +75,7 @@ def run(context: Context) -> Iterator[Row]:
             peer = "PostgreSQL", _backlog(server.url, transactions), Budget(">=", 1.0)
             what = "a backlog of pgbench's transactions to pg_recvlogical"
             yield in_turns(GROUP, what, "/s", _backlog(url, transactions), peer, context.rounds)
-        _run(url, "select pg_replication_slot_advance('bank', pg_current_wal_lsn())")
+        execute(url, "select pg_replication_slot_advance('bank', pg_current_wal_lsn())")
         with our_server(context.folder / "alone") as (other, _), _consumer(url):
             pgbench(other, "--initialize", f"--scale={scale}")
             followed, alone = (partial(transaction_rate, of, context.server_seconds, CLIENTS) for of in (url, other))
